@@ -154,7 +154,7 @@ bench-consul: ## failover and costs compared with Consul from conda-forge, into 
 		go test -tags e2e -count=1 -timeout 3h -v ./test/consul $(TESTFLAGS); $(THEN_HEADLINES)
 
 manual: ## the generated parts of docs/: commands, fields, problems and metrics; and the index of kinds
-	go test ./internal/wiring/builtin -run TheReference -update
+	go test ./replica/builtin -run TheReference -update
 	go test ./docs ./cmd/federator -run TheReference -update
 
 figures: ## all figures of the README; takes about an hour and a half

@@ -1,4 +1,4 @@
-# Generates peering/pb and the packages of internal/api with plugins pinned in tools/go.mod; nothing remote:
+# Generates the packages of internal/api with plugins pinned in tools/go.mod; nothing remote:
 #   go tool -modfile=tools/go.mod buf generate
 version: v2
 clean: false

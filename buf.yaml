@@ -1,6 +1,5 @@
 version: v2
 modules:
-  - path: peering/proto
   - path: internal/api/proto
 lint:
   use:

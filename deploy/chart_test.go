@@ -17,12 +17,12 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/federation"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/test/installed"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/kinds/egress/gateway"
+	"github.com/federator/federator/mesh/inject"
+	"github.com/federator/federator/replica"
+	"github.com/federator/federator/test/support/installed"
 )
 
 const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
@@ -207,7 +207,7 @@ func TestChartAppliesItsOwnValues(t *testing.T) {
 	var gateway appsv1.Deployment
 	strictly(t, got["Deployment/federator-gateway"], &gateway)
 	gatewayPod := gateway.Spec.Template
-	config, err := federation.ParseConfig("agent.yaml", []byte(at(got["ConfigMap/federator"], "data")["agent.yaml"].(string)))
+	config, err := replica.ParseConfig("agent.yaml", []byte(at(got["ConfigMap/federator"], "data")["agent.yaml"].(string)))
 	if err != nil {
 		t.Fatal(err)
 	}

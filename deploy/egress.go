@@ -1,6 +1,6 @@
 package deploy
 
-import "github.com/federator/federator/internal/egress/gateway"
+import "github.com/federator/federator/kinds/egress/gateway"
 
 // fillEgress puts the settings of the egress gateway into the objects.
 func (v Values) fillEgress(objects []object) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/kinds/egress/gateway"
 )
 
 func TestAnEgressGatewayAddsOnlyThePermissionToPublishThePins(t *testing.T) {

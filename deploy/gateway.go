@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 const (

@@ -13,10 +13,10 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/dataplane/tunnel"
-	"github.com/federator/federator/internal/kube/podtoken"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/tunnel"
+	"github.com/federator/federator/kube/podtoken"
 )
 
 // withNetwork renders the values for a cluster in a network, and returns the objects and the gateways' Deployment.

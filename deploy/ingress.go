@@ -1,6 +1,6 @@
 package deploy
 
-import "github.com/federator/federator/internal/ingress"
+import "github.com/federator/federator/ingress"
 
 // fillIngress puts the settings of ingress into the objects.
 func (v Values) fillIngress(objects []object) {

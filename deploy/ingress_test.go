@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/kubefeed"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/ingress/kubefeed"
 )
 
 var withIngress = Values{Region: "us-west", Cluster: "west-1", Ingress: ingress.Installation{Enabled: true}}

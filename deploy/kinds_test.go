@@ -6,9 +6,9 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/builtin"
 )
 
 func TestTheRolesCoverEveryKindInKubernetes(t *testing.T) {

@@ -1,6 +1,6 @@
 package deploy
 
-import "github.com/federator/federator/internal/ingress"
+import "github.com/federator/federator/ingress"
 
 // fillOpenShift removes the fixed IDs, which OpenShift's default SecurityContextConstraints refuse. The DaemonSet
 // keeps running as root, because those constraints do not apply in kube-system.

@@ -8,9 +8,9 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/kinds/egress/gateway"
+	"github.com/federator/federator/mesh/inject"
 )
 
 func everythingOnOpenShift() Values {

@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/kube/othermesh"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/kube/othermesh"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestEveryPodOptsOutOfOtherMeshes(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/wiring/objectsync"
+	"github.com/federator/federator/mesh/inject"
+	"github.com/federator/federator/replica/objectsync"
 )
 
 var (
@@ -99,14 +99,14 @@ func used(t *testing.T) map[need]string {
 	for _, n := range []need{{"", "events", "create"}, {"", "events", "patch"}, {leases, "leases", "create"}, {leases, "leases", "get"}, {leases, "leases", "update"}} {
 		out[n] = "client-go"
 	}
-	maps.Copy(out, needs(t, "../internal/kube/podsigner"))
-	maps.Copy(out, needs(t, "../internal/kube/podzones"))
+	maps.Copy(out, needs(t, "../kube/podsigner"))
+	maps.Copy(out, needs(t, "../kube/podzones"))
 	for resource, verbs := range map[string]string{"podcertificaterequests": "watch", "podcertificaterequests/status": "update", "clustertrustbundles": "watch create patch", "signers": "sign attest"} {
 		for verb := range strings.FieldsSeq(verbs) {
-			out[need{"certificates.k8s.io", resource, verb}] = "the dynamic client of internal/kube/podsigner"
+			out[need{"certificates.k8s.io", resource, verb}] = "the dynamic client of kube/podsigner"
 		}
 	}
-	const synced = "the dynamic client of internal/wiring/objectsync"
+	const synced = "the dynamic client of replica/objectsync"
 	for _, r := range objectsync.Resources() {
 		out[need{r.Group, r.Resource, "list"}], out[need{r.Group, r.Resource, "watch"}] = synced, synced
 		if r.Resource != "referencegrants" {

@@ -19,11 +19,11 @@ import (
 	"sigs.k8s.io/mcs-api/config/crd"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/sidecar/inject"
 	"github.com/federator/federator/internal/version"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/mesh/inject"
+	"github.com/federator/federator/replica"
+	"github.com/federator/federator/replica/builtin"
 )
 
 // parse returns the objects of a stream of YAML by kind and name.
@@ -205,7 +205,7 @@ func TestThePodKeepsToTheRestrictedStandard(t *testing.T) {
 }
 
 // agentConfig is the configuration that the manifests give the agent, without defaults.
-func agentConfig(t *testing.T) federation.Config {
+func agentConfig(t *testing.T) replica.Config {
 	t.Helper()
 	var config corev1.ConfigMap
 	strictly(t, rendered(t, Values{Region: "us-west", Cluster: "west-1"})["ConfigMap/federator"], &config)
@@ -213,7 +213,7 @@ func agentConfig(t *testing.T) federation.Config {
 	if err := os.WriteFile(path, []byte(config.Data["agent.yaml"]), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := federation.LoadConfig(path)
+	c, err := replica.LoadConfig(path)
 	if err != nil {
 		t.Fatal(err)
 	}

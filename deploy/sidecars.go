@@ -3,7 +3,7 @@ package deploy
 import (
 	"strconv"
 
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/mesh/inject"
 )
 
 // sidecarComponents returns the kustomize components of sidecars.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/internal/version"
+	"github.com/federator/federator/kinds/egress/gateway"
+	"github.com/federator/federator/mesh/inject"
 )
 
 // Values are the settings that differ between clusters.

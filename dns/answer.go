@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow/completeness"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/locality/follow/completeness"
 )
 
 // Every answer keeps these invariants:

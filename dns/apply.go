@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/locality/follow"
 )
 
 const (

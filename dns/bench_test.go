@@ -7,7 +7,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // One benchmark measures this package's answers. The other uses miekg/dns with a map of records as a baseline. Compare them

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // shareOfAnswers returns the share of a client's answers whose first address begins with prefix.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gaissmai/bart"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // localityID numbers a client locality for as long as the server lives.

@@ -7,10 +7,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow/completeness"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/locality/follow/completeness"
 )
 
 // This file keeps the server from claiming more than the replica knows; see Config.Completeness.

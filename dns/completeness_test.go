@@ -11,9 +11,9 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow/completeness"
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/locality/follow/completeness"
+	"github.com/federator/federator/test/support/await"
 )
 
 // serverKnowing returns a server without sockets, whose replica reports a fixed completeness.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow"
-	"github.com/federator/federator/internal/follow/completeness"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/locality/follow"
+	"github.com/federator/federator/locality/follow/completeness"
 )
 
 // snapshot holds everything besides the services that answers depend on. A change of the conditions

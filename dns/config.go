@@ -15,9 +15,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow/completeness"
-	"github.com/federator/federator/internal/lookups/counter"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dns/counter"
+	"github.com/federator/federator/locality/follow/completeness"
 )
 
 const (

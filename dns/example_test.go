@@ -9,8 +9,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dns"
-	"github.com/federator/federator/federation/catalog"
 )
 
 // A server in us-west answers for a service that runs in two regions. Its clients get the endpoint of their own region.

@@ -12,8 +12,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/leaks"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

@@ -1,6 +1,6 @@
 package dns
 
-import "github.com/federator/federator/federation/catalog"
+import "github.com/federator/federator/catalog"
 
 // endpointLabel returns the first label of an endpoint's DNS name: its hostname if the service is headless and the hostname is
 // valid, and otherwise its address, such as "10-1-2-3".

@@ -12,9 +12,9 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/test/support/await"
 )
 
 // changeAtRandom makes one change of the fixture that can affect answers or ramps.

@@ -3,8 +3,8 @@ package dns
 import (
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/lookups/counter"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dns/counter"
 )
 
 // This file counts lookups by service and by name; see Config.Lookups.

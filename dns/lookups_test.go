@@ -6,8 +6,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/lookups/counter"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dns/counter"
 )
 
 func TestLookupsAreCountedByServiceClientAndResult(t *testing.T) {

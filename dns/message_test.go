@@ -14,7 +14,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 func packQuery(t testing.TB, name string, qtype uint16, changes ...func(*mdns.Msg)) []byte {

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/locality/follow"
 )
 
 // This file caches answers. Each service has a [prepared], with a [table] for each client locality that has queried it.

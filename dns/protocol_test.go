@@ -10,7 +10,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Each case checks one rule of the DNS RFCs. The bytes of a client subnet option (RFC 7871) are the family (two bytes), the

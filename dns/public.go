@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/publiczone"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/publiczone"
 )
 
 // NewPublic returns a server for the public zone, which has the host names of ingress gateways, and the records

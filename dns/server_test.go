@@ -15,8 +15,8 @@ import (
 	mdns "github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/await"
 )
 
 func exchange(t *testing.T, network, name string, qtype uint16, to netip.AddrPort) *mdns.Msg {

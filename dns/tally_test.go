@@ -12,7 +12,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
 )
 

@@ -3,7 +3,7 @@ package dns
 import (
 	"net/netip"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // kind is the type of a node of the zone.

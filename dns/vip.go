@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow/completeness"
-	"github.com/federator/federator/internal/kube/kubenames"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kubenames"
+	"github.com/federator/federator/locality/follow/completeness"
 )
 
 // VIPs provides the clusterset IPs of the services in one Kubernetes cluster.

@@ -10,8 +10,8 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/await"
 )
 
 // vips are the clusterset IPs of a test's cluster.

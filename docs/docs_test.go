@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation"
+	"github.com/federator/federator/replica"
 	"github.com/federator/federator/source/file"
 )
 
@@ -56,7 +56,7 @@ func TestEveryExampleIsValid(t *testing.T) {
 		if err := os.WriteFile(path, []byte(example), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		config, err := federation.LoadConfig(path)
+		config, err := replica.LoadConfig(path)
 		if err == nil {
 			err = config.WithDefaults().Validate()
 		}
@@ -74,10 +74,10 @@ func pages(t *testing.T) []string {
 		t.Fatal("no pages", err)
 	}
 	return append(all, "../README.md", "../ARCHITECTURE.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md",
-		"../internal/xds/DESIGN.md", "../internal/sidecar/DESIGN.md", "../internal/ingress/DESIGN.md", "../kube/DESIGN.md",
+		"../xds/DESIGN.md", "../mesh/DESIGN.md", "../ingress/DESIGN.md", "../kube/DESIGN.md",
 		"../federation/DESIGN.md", "../federation/REPLICATION.md", "../federation/TRUST.md", "../identity/DESIGN.md",
-		"../internal/rollout/DESIGN.md", "../internal/convert/istio/README.md", "../deploy/README.md", "example/softhsm.md", "../test/README.md",
-		"../locality/DESIGN.md", "../internal/signals/DESIGN.md", "../internal/convert/README.md", "../test/release/README.md",
+		"../failover/rollout/DESIGN.md", "../convert/istio/README.md", "../deploy/README.md", "example/softhsm.md", "../test/README.md",
+		"../locality/DESIGN.md", "../signals/DESIGN.md", "../convert/README.md", "../test/release/README.md",
 		"../test/performance/README.md", "../test/SIMULATIONS.md", "../test/conformance/README.md", "../test/lab/README.md", "../test/release/RECORD.md")
 }
 

@@ -13,9 +13,9 @@ import (
 )
 
 func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
-	waits := regexp.MustCompile(`startupWait = (\d+) \* time\.Second`).FindStringSubmatch(page(t, "../federation/ready.go"))
+	waits := regexp.MustCompile(`startupWait = (\d+) \* time\.Second`).FindStringSubmatch(page(t, "../replica/ready.go"))
 	if waits == nil {
-		t.Fatal("federation/ready.go does not say how long DNS waits")
+		t.Fatal("replica/ready.go does not say how long DNS waits")
 	}
 	for name, want := range map[string]string{
 		"upgrades.md": fmt.Sprintf("understands protocols %d to %d", state.MinProtocol, state.Protocol),
@@ -29,7 +29,7 @@ func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
 
 // What operators read in a log they look for in the manual.
 func TestMessagesThatTheRunbooksQuoteAreThoseOfTheProgram(t *testing.T) {
-	program := sources(t, "../federation") + sources(t, "../identity") + sources(t, "../internal") + sources(t, "../source")
+	program := sources(t, "../replica") + sources(t, "../identity") + sources(t, "../internal") + sources(t, "../source")
 	text := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page(t, "operations.md"), "")
 	quoted := regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1)
 	if len(quoted) < 5 {

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/test/manual"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica"
+	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/manual"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated parts of the manual")
@@ -51,7 +51,7 @@ func TestTheReferenceOfObjectsIsCurrent(t *testing.T) {
 }
 
 func TestTheReferenceOfTheConfigurationIsCurrent(t *testing.T) {
-	manual.Generated(t, "configuration.md", "fields", fieldTable(t, reflect.TypeFor[federation.Config]()), *update)
+	manual.Generated(t, "configuration.md", "fields", fieldTable(t, reflect.TypeFor[replica.Config]()), *update)
 }
 
 // fieldTable describes the fields of a struct by their comments and their markers for CRDs.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/convert/istio"
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/convert/istio"
+	"github.com/federator/federator/test/support/manual"
 )
 
 func TestTheReferenceOfIstiosFieldsIsCurrent(t *testing.T) {

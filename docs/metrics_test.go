@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/test/support/manual"
 )
 
 var metricName = regexp.MustCompile(`^federator_[a-z0-9_]*[a-z0-9]$`)

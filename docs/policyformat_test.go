@@ -7,10 +7,10 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/wiring/builtin"
-	ownkinds "github.com/federator/federator/internal/wiring/v1alpha1"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/builtin"
+	ownkinds "github.com/federator/federator/replica/v1alpha1"
 )
 
 func TestOnlyTheReferenceShowsTheOlderFormatOfPolicies(t *testing.T) {

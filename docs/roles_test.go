@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/test/support/manual"
 )
 
 // commandsOfCalls are the commands that make each call of the operator API. The roles for apply and delete are in

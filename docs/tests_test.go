@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/test/support/manual"
 )
 
 var (
@@ -133,5 +133,5 @@ func TestTheThreatModelIsWhatIsTested(t *testing.T) {
 			named = append(named, function+strings.Trim(cells[2], " `"))
 		}
 	}
-	manual.Same(t, "threat", "../federation/TRUST.md", subtests(t, "../federation/intruder_test.go", function), named)
+	manual.Same(t, "threat", "../federation/TRUST.md", subtests(t, "../replica/intruder_test.go", function), named)
 }

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // tutorialStep is a command of the tutorial, and the output that the page shows for it.

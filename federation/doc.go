@@ -1,12 +1,11 @@
-// Package federation runs a replica. It opens the replica's components, connects them, and stops them in
-// reverse order. The components are the packages under federation/internal and internal/region, and
-// features.go lists the features. DESIGN.md has the rules that they follow.
+// Package federation is the folder of the state that replicas share, and of how they agree on it. Package replica connects
+// these parts. DESIGN.md has their rules, REPLICATION.md the algorithms, and TRUST.md the threats.
 //
-// [Init] creates a trust domain and its first region in an empty data directory. [Join] adds a replica to a
-// region with a token. [Run] runs the replica of a data directory.
+//   - One region: state is the Raft state machine, and consensus reads and writes it from any replica. datadir is its directory.
+//   - Services: publisher writes what the sources find, and gossip spreads health changes.
+//   - Failure detection: gossip decides that a region is unreachable, and reachability then probes its endpoints.
+//   - Objects: objectapi writes those of operators, objects copies those of other regions, and lostwrites reports conflicts.
+//   - Membership and trust: registry has the regions, and ca issues and rotates certificates and keys.
 //
-// To read the code, start with replica.go. storage.go, identity.go and open.go build the components, and
-// run.go runs them. calls.go has the gRPC methods for other replicas, and lead.go has the leader's tasks.
-//
-// Here and in the components, a sibling is another replica in the same region, as in the gRPC service Siblings.
+// A feature plugs into a replica by returning a feature.Feature.
 package federation

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestIDRoundTrip(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // A certificate that is signed an hour before its signer expires must expire with the signer.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // successors returns a chain of new roots, and the succession that each root has signed for the next.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // The signed bytes of a trust list must not depend on the order of its entries, or on the time zone of its date.

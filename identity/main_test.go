@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // A new source has only a key. Once it has a certificate, opening its directory again restores both.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // The test servers require a client certificate for mutualALPN, and none for enrolALPN.

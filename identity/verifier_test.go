@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // The trust list has the CAs w.west and w.east, so their certificates are accepted with the ID in the leaf. forge signs a leaf for

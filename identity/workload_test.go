@@ -15,7 +15,7 @@ import (
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestWorkloadCertificateNamesOnlyItsServiceAccount(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

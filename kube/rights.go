@@ -21,7 +21,7 @@ import (
 	authorization "k8s.io/client-go/kubernetes/typed/authorization/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/federator/federator/internal/kinds/kindindex"
+	"github.com/federator/federator/catalog/kindindex"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // addressPort returns the port whose splits apply to clients that get only addresses, as from a DNS A record. If such clients cannot

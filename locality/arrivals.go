@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // This file reserves capacity for the users of a lost locality.

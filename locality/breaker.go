@@ -3,7 +3,7 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Breakers returns the circuit breakers that move the traffic of the client's region away from localities where calls fail.

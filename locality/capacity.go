@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // This file moves traffic away from zones that would get more requests than the policy's capacity.

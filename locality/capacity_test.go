@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // rates are requests per second by locality.

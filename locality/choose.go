@@ -3,7 +3,7 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // choose excludes the regions and zones that must not serve, and decides which drill applies. If the exclusions

@@ -3,8 +3,8 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // byCluster resolves traffic splits that each apply within one cluster. It first resolves the parent (the service that is

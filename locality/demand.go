@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // demandPart selects which of a service's demand (its clients' requests per second) counts against the capacity of the

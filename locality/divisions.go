@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/publiczone"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/publiczone"
 )
 
 // maxDivisions allows for a service's versions, and for clients in localities without known demand, which need a division each.

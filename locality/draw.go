@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Table picks localities of a resolution at random, by their effective weights. The zero Table is empty. Values are

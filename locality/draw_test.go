@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // The client's zone us-west/a is half healthy. With the overprovisioning of 140 % it keeps 70 % of the traffic, and zone b gets 30 %.

@@ -3,7 +3,7 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // applicableDrill returns the first drill whose scope includes the service's name, or nil.

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // drill(id, scope, 100) takes all traffic away from a region, a zone or a cluster. The drill is listed in Omitted if it

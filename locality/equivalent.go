@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Equivalent reports whether every service resolves the same under both conditions. It compares round-trip times only by

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Conditions are equivalent if every service resolves the same under them. A round-trip time may change, as long as the regions

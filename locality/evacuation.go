@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // This file applies the evacuations of whole regions, and the scoped ones, which are limited to a zone, a cluster or a service.

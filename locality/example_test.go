@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // capacity explains the demand and the capacity of the service, and what they change for this client.

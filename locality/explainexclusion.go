@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // ignored explains, for [Explain], why a locality gets traffic although it should have been excluded.

@@ -3,7 +3,7 @@ package locality
 import (
 	"fmt"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // otherNetwork tells the user why the client cannot use gateways to reach a region in another network.

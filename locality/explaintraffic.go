@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // trafficRules explains the effects of splits, breakers and the preference for the local cluster.

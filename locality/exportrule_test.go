@@ -8,8 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/must"
 )
 
 // Export rules say which clusters may export which services. Two regions change their exports of shop/checkout and the rules in

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // With less than half of its endpoints available, a service is in panic mode and uses all of them. A headless service still omits

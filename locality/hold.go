@@ -3,7 +3,7 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // excludeHeld excludes the held localities: they have failed, and the policy delays the return of their traffic (the failback).

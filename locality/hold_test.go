@@ -3,7 +3,7 @@ package locality
 import (
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // hold delays the failback to a locality for the clients in us-west.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // Unit is 100 % of a share or a factor, which are in parts per million.

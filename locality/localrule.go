@@ -3,8 +3,8 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // resolveRule resolves [Input.Backends], the backends of one rule of a route.

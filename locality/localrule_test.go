@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // A rule of a route sends its traffic to version v2 in cluster us-west-1 only. If v2 cannot serve there, the traffic goes to

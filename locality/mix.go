@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // mixer merges several resolutions for one client into one, each scaled by its portion. Splits, partial evacuations and

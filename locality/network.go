@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/publiczone"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/publiczone"
 )
 
 // Remote says how a client reaches an endpoint in another network: through a lane, which is a port on the gateways of the client's

@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 var (

@@ -11,9 +11,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/publiczone"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/publiczone"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // This file checks that no policy makes a failure worse. A modelled server answers every request, or none, and its health says

@@ -3,7 +3,7 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/internal/policy/publiczone"
+	"github.com/federator/federator/catalog/policy/publiczone"
 )
 
 // This file decides whether a resolution may use panic mode.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // plan is the working state of one resolution. [resolveOnce] takes it through these steps: gather counts the endpoints into

@@ -3,8 +3,8 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/publiczone"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/publiczone"
 )
 
 // The endpoints of a public host name are ingress gateways, which federator checks itself. A client on the internet does not try

@@ -5,8 +5,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/publiczone"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/publiczone"
 )
 
 // public makes the service a public host name, whose endpoints are ingress gateways. An empty probe is what earlier releases

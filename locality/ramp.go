@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/wait"
 )
 

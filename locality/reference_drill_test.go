@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // This file is the reference implementation of drills and safety rules. It removes the scope's endpoints from the service,

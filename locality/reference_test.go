@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // This file is a reference implementation of Resolve. It follows the documentation literally and uses exact fractions.

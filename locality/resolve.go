@@ -3,7 +3,7 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Resolve says where the clients of a service in one locality are sent; see the package comment for the rules. It changes nothing

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Resolve ranks localities by their nearness to the client. A priority takes 1.4 times its healthy fraction of the traffic (70

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 )
 

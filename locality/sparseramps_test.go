@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 var rampedName = catalog.ServiceName{Namespace: "shop", Name: "ramped"}

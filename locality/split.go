@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // resolveVersions resolves a service that may have a split, or the backends of a rule. The service that is split is the parent.

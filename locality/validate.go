@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // MaxNames limits every list and map of a policy.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Changes is the difference between what is published and what is desired.

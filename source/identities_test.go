@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 func TestAHalfWrittenFileTakesNoIdentityAway(t *testing.T) {

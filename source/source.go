@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Source reports the services that one cluster exports.

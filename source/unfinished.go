@@ -3,7 +3,7 @@ package source
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // maxPorts limits the ports of a merged set, which could otherwise grow with each quick edit.

@@ -1,5 +1,5 @@
 // Command federator-pkcs11 signs with a CA key in an HSM. It serves every client that can open its Unix
-// socket, such as a replica or federator ca sign. The client is in internal/spiffe/upstreamca.
+// socket, such as a replica or federator ca sign. The client is in identity/upstreamca.
 package main
 
 import (

@@ -9,7 +9,7 @@ import (
 // Every command that the web page offers as the fix for a problem must be a valid command line. The tests of package diagnose
 // write these commands to commands.txt. Each line has the command's effect, such as "destructive", and then the command.
 func TestProblemCommandsParse(t *testing.T) {
-	listed, err := os.ReadFile("../../federation/internal/diagnose/testdata/commands.txt")
+	listed, err := os.ReadFile("../../replica/diagnose/testdata/commands.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

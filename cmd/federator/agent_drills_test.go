@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/drill"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // This file has fakeAgent's canned responses to the `federator drill` commands. testdata/drill-*.golden show the output.

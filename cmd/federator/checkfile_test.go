@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/internal/strictyaml"
 )
 
 // Each check command validates a file offline. A valid file passes, possibly with warnings, and an invalid file is a usage

@@ -11,7 +11,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/connect"
-	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/test/support/leaks"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/peering/pb"
 
+	"github.com/federator/federator/cmd/federator/internal/agent"
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/cmd/federator/internal/replica"
 )
 
 // kubeconfig writes a kubeconfig with the contexts us-west and EU. Their API server, 127.0.0.1:1, is unreachable.
@@ -114,8 +114,8 @@ func TestProblemNamesItsCluster(t *testing.T) {
 	withContext := &pb.Problem{Subject: "context west", Action: "kubectl --context west -n fed describe pod federator-0"}
 	a := newApp(emptyEnv, cli.Stdio{})
 	root := a.root()
-	replica.AddContext(root, "west", a.Connection.Namespace, withoutContext)
-	replica.AddContext(root, "west", a.Connection.Namespace, withContext)
+	agent.AddContext(root, "west", a.Connection.Namespace, withoutContext)
+	agent.AddContext(root, "west", a.Connection.Namespace, withContext)
 	if withoutContext.GetSubject() != "context west: region us-west" ||
 		withoutContext.GetAction() != "kubectl --context west -n fed scale statefulset federator --replicas=3" {
 		t.Errorf("expected the context to be added, found %v", withoutContext)
@@ -206,7 +206,7 @@ func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 			p := &pb.Problem{Action: test.action}
 			root := a.root()
 			a.Connection.Namespace = namespace
-			replica.AddContext(root, "west", a.Connection.Namespace, p)
+			agent.AddContext(root, "west", a.Connection.Namespace, p)
 			if want := strings.ReplaceAll(test.want, "$FLAGS", flags); p.GetAction() != want {
 				t.Errorf("expected %q, found %q", want, p.GetAction())
 			}

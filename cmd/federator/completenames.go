@@ -11,8 +11,8 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/wiring/builtin"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/replica/builtin"
 )
 
 // completionTimeout is how long the shell waits for an agent.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // expectedBehavior is what the agent must do while a fault lasts.

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // objectsByName answers a dry run with the action that the object is named after. Package objects tests diff with a real region.

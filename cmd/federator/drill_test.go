@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // Each command's output must match its golden file. The fake agent's plan is unsafe by default, so "drill plan" exits with exitProblems.

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // contestedExport is the export that the fake agent reports as refused after any rule is applied, and as allowed again after any

@@ -14,8 +14,8 @@ import (
 	mdns "github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // injector breaks one dependency of the agent that runs in a sandbox, for TestAgentSurvivesFaultsOfItsDependencies. It returns

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // gatewayRegion is a fake agent of a region with the replicas a and b. Only a serves xDS. protocol is the newest Raft protocol

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/cmd/federator/internal/agent"
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/cmd/federator/internal/replica"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/replica"
 )
 
 // fullDisk is a writer that always fails.
@@ -126,7 +126,7 @@ func TestInitFailureLeavesNoRecoveryKey(t *testing.T) {
 // retry that fails must delete neither the key nor the trust domain.
 func TestInitRetryReusesRecoveryKey(t *testing.T) {
 	dir, key := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "recovery.key")
-	recipient, err := replica.SaveRecoveryKey(key)
+	recipient, err := agent.SaveRecoveryKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func TestInitRetryReusesRecoveryKey(t *testing.T) {
 		t.Errorf("expected a second init to fail, found %d, %q", code, errOut)
 	}
 	checkKeyUnsealsRoot(t, dir, key)
-	if !federation.HasReplica(dir) {
+	if !replica.HasReplica(dir) {
 		t.Error("the trust domain is gone")
 	}
 }

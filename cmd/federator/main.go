@@ -9,7 +9,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/internal/api/grpcbuffers"
-	"github.com/federator/federator/internal/sidecar/cni"
+	"github.com/federator/federator/mesh/cni"
 )
 
 func main() {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/test/support/manual"
 )
 
 const commandsPage = "../../docs/commands.md"

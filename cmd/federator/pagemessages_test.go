@@ -28,7 +28,7 @@ var formValues = map[string]string{
 // pageMessages returns the messages of the web page's scripts.
 func pageMessages(t *testing.T) (all []message) {
 	t.Helper()
-	static := os.DirFS("../../internal/ui/static")
+	static := os.DirFS("../../replica/ui/static")
 	err := fs.WalkDir(static, ".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".js") {
 			return err
@@ -37,7 +37,7 @@ func pageMessages(t *testing.T) (all []message) {
 		if err != nil {
 			return err
 		}
-		messages, err := scriptMessages("internal/ui/static/"+path, string(script))
+		messages, err := scriptMessages("replica/ui/static/"+path, string(script))
 		all = append(all, messages...)
 		return err
 	})

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // The agent sends keepalive pings, and is then paused for longer than their timeout. The acknowledgements arrive during the

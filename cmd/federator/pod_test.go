@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // "recovery-key FILE" writes a private age key to a new file, and prints only its public key, the recipient.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/problem"
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/test/support/manual"
 )
 
 // docs/problems.md must list every declared problem; -update rewrites it. The test is in this package because only the whole

@@ -3,10 +3,10 @@ package main
 import (
 	"testing"
 
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 
+	"github.com/federator/federator/cmd/federator/internal/agent"
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/cmd/federator/internal/replica"
 )
 
 // "check --context eu" adds that context to the commands that it suggests. A command that must run in another region gets a
@@ -43,7 +43,7 @@ func TestRemedyForAnotherRegionDoesNotGetTheCheckedContext(t *testing.T) {
 	} {
 		a := newApp(emptyEnv, cli.Stdio{})
 		p := &pb.Problem{Action: test.action}
-		replica.AddContext(a.root(), "eu", a.Connection.Namespace, p)
+		agent.AddContext(a.root(), "eu", a.Connection.Namespace, p)
 		if p.GetAction() != test.want {
 			t.Errorf("expected %q, found %q", test.want, p.GetAction())
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/agent"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/cluster"
 	"github.com/federator/federator/cmd/federator/internal/connect"
@@ -23,7 +24,6 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/objects"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/podagent"
-	"github.com/federator/federator/cmd/federator/internal/replica"
 	"github.com/federator/federator/cmd/federator/internal/rollout"
 	"github.com/federator/federator/cmd/federator/internal/service"
 	"github.com/federator/federator/cmd/federator/internal/usage"
@@ -82,7 +82,7 @@ func (a *app) root() *cobra.Command {
 		Args:          usage.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version {
-				return replica.ShowOwnVersion(a.App)
+				return agent.ShowOwnVersion(a.App)
 			}
 			return cmd.Help()
 		},
@@ -95,7 +95,7 @@ func (a *app) root() *cobra.Command {
 	flags.DurationVar(&a.Timeout, "timeout", 30*time.Second, "how long to wait for an agent")
 	a.Connection.Register(flags, a.Env)
 	for _, commands := range []func(*cli.App) []*cobra.Command{
-		replica.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands,
+		agent.Commands, cluster.Commands, service.Commands, gateway.Commands, drill.Commands,
 		rollout.Commands, identity.Commands, objects.Commands, podagent.Commands, machine.Commands,
 	} {
 		root.AddCommand(commands(a.App)...)

@@ -21,9 +21,9 @@ import (
 	mdns "github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // The network of a sandbox.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 func TestServiceName(t *testing.T) {

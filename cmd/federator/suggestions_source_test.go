@@ -37,7 +37,7 @@ type message struct {
 func sourceMessages(t *testing.T) (all []message) {
 	t.Helper()
 	const root = "../.."
-	skippedDirs := []string{"test", "internal/test", "tools", "docs", "peering/pb"}
+	skippedDirs := []string{"test", "test/support", "tools", "docs", "internal/api/pb"}
 	files := token.NewFileSet()
 	err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		relative, _ := filepath.Rel(root, path)

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // disturbance breaks something that a command needs. It returns the repair, or nil if the command

@@ -25,11 +25,11 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/spiffe/bundle"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/kinds/bundle"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // This file is the fixture of TestSVIDCommandsRecoverFromEveryFault: one region, and a simulated machine for each case.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // Six replicas gossip over loopback. The subtests share them and run in order. Digest comparison is turned off, because it would

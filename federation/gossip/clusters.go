@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/gossip/verdict"
 )
 

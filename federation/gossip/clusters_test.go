@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // newClusteredNetwork has the region eu with one cluster, and us with the clusters us-0 (r0 to r2) and us-1 (r3 to r5).

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // delegate implements memberlist's callbacks. memberlist holds locks while it calls them, so they must not call memberlist.

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/gossip/verdict"
 	"github.com/federator/federator/internal/wait"
 )

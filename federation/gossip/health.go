@@ -1,7 +1,7 @@
 package gossip
 
 import (
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 const (

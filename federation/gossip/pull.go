@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 )
 

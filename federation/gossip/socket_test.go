@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestRawCallsExchangePacketsWithAnOrdinarySocket(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // member is what a replica sees of another one.

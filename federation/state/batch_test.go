@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 func TestBatchIsAtomic(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // MarkBallot updates the local region's ballot for a drill: the object with its vote, its progress and any request to end. If there

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds/kindindex"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kindindex"
 )
 
 // The size limits of drill texts, in bytes.

@@ -3,7 +3,7 @@ package state
 import (
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // DropObjects discards versions of objects that came from a region whose writes this region no longer accepts. Unlike a

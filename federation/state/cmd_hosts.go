@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/hostnames"
+	"github.com/federator/federator/source/hostnames"
 )
 
 // SetHostAddresses stores the resolved addresses of a host name that a set lists as an endpoint. It changes nothing if the set

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // NetworkProtocol is the [Protocol] version that introduced named networks and the slots of endpoints.

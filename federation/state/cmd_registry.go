@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // The commands in this file edit the registry: the list of all regions and their cluster names, kept by the authority region.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // maxRolloutWrites allows a rollout, a ballot and an active backend in one command.

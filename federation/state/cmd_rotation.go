@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // maxTokenResult bounds what redeeming a token may record, in bytes.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // sameRecord decides whether a write changes a record. It compares the JSON, because values in memory can differ between a

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // ShareSets replaces a set with the state's own pointer only if all fields are equal. completeSet has no zero field, so clearing

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/await"
 )
 
 // putServices writes count services of ten endpoints, as a services file does.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // completeSet returns a set in which no field of the set or its endpoint is zero.

@@ -3,8 +3,8 @@ package state
 import (
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // Replicas before protocol 19 do not know the Calls field. A drill or a schedule that sets it must require that protocol, and a

@@ -10,7 +10,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Protocol is the newest version of the state machine that this build understands, MinProtocol the oldest.

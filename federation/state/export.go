@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Export returns the records that the region publishes. It returns false before the region is

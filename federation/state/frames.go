@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/smalldisk"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/smalldisk"
 )
 
 // A replica must start on a full disk, and have all its services once there is space. So its writes at startup must either fit

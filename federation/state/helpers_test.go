@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/parallel"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/parallel"
 )
 
 func TestMain(m *testing.M) {

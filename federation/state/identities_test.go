@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // A set with identities is refused until the region's only replica is upgraded to IdentitiesProtocol. A wildcard is never valid.

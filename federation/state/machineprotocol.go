@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // MachineProtocol is the [Protocol] version that introduced self-registering machines (hosts outside Kubernetes), sets with

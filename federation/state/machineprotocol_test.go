@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // A command with a field for self-registering machines must require the protocol version that introduced the field, so that it

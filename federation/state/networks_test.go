@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 func replicaIn(network, name string) catalog.Replica {

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds/kindindex"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kindindex"
 )
 
 const (

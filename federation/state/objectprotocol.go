@@ -3,7 +3,7 @@ package state
 import (
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // TrafficProtocol is the [Protocol] version that introduced routes, traffic policies and access policies.

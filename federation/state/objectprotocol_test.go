@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // An operator can write a route only once all replicas support TrafficProtocol. After that write, no replica can be downgraded.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"pgregory.net/rapid"
 )
 

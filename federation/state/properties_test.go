@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 func putWithProperties(p *catalog.Properties) *PutSets {

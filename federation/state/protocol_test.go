@@ -7,7 +7,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // nextProtocol is the protocol of a build that is newer than this one.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // The authority region us-west was restored from a backup that lists eu-central and asia-east. RegisterRegion with an Epoch

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/await"
 )
 
 // stream is Raft over plain loopback TCP.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // A rollout's objects are named ID@REGION. The local region, us-west, may write only its own, only of the rollout kinds, and

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // assignSlots sets the slots of a set's endpoints. old is the set that it replaces, or nil. A slot is a number from 1 to

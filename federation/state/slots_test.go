@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // slotsOf lists the slots of a set's endpoints in order. A slot is the number by which other networks address an endpoint; 0 is

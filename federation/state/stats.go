@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/hashicorp/raft"
 )
 

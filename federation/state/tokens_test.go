@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // newTokenFixture returns a region with the join token t1, which expires in one hour.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // tombstoneCandidates returns the sorted keys that [change.dropTombstones] must examine, to spare it a scan of all objects: those

@@ -1,6 +1,6 @@
 package attest
 
-import "github.com/federator/federator/internal/kube/podtoken"
+import "github.com/federator/federator/kube/podtoken"
 
 // MaxToken is the maximum size of a token in bytes. Kubernetes tokens have about 1,200.
 const MaxToken = podtoken.MaxToken

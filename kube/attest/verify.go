@@ -8,8 +8,8 @@ import (
 
 	authentication "k8s.io/api/authentication/v1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/podtoken"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/podtoken"
 )
 
 // Errors that callers distinguish.

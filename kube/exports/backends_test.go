@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Neither Service has a ServiceExport at first. Service a is published while a route sends traffic to it (SetBackends), and is

@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/kube/kubenames"
 )
 
 // Origin is the value of [catalog.EndpointSet.Source] for sets from Kubernetes.

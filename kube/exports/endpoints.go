@@ -10,8 +10,8 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/podzones"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/podzones"
 )
 
 // managedByUs is the value of the managed-by label on the EndpointSlices that federator writes.

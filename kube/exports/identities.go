@@ -8,8 +8,8 @@ import (
 
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/kubenames"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kubenames"
 )
 
 // IdentitiesAnnotation lists the service accounts that serve an export.

@@ -5,8 +5,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // byPodsService is the index of Services by the Service that selects their pods; see [keptname.PodsAnnotation].

@@ -5,8 +5,8 @@ import (
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/keptname"
 )
 
 func TestKeptNameIsPublishedWithThePodsOfAnotherService(t *testing.T) {

@@ -3,7 +3,7 @@ package exports
 import (
 	"testing"
 
-	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/test/support/leaks"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

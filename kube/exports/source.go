@@ -11,9 +11,9 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/source"
 )
 

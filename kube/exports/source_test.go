@@ -19,12 +19,12 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	mcsfake "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/fake"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/source"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // sourceFixture is a source with real informers and a fake client. Package kube tests the connection to an API server.

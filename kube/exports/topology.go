@@ -8,8 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/podzones"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/podzones"
 )
 
 // maxPrefixes limits the client networks of a cluster. The region's Raft state has the same limit.

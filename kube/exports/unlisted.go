@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // This file handles a cluster whose ServiceExports cannot be listed, because a permission or

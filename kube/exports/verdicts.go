@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // verdicts records whether each ServiceExport is valid, and signals changes, so that package imports can update its status.

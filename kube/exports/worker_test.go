@@ -21,9 +21,9 @@ import (
 	"pgregory.net/rapid"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/source"
 )
 

@@ -3,7 +3,7 @@ package imports
 import (
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // affinity is the timeout of a ClientIP session affinity in seconds. Zero means no affinity.

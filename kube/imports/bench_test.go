@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // manyServices makes 3,000 services with ten endpoints each: six in the local region, four in the next

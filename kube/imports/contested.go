@@ -8,9 +8,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/locality"
 )
 

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/tools/record"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // eventBurst is how many Events can be queued at once. They are written one by one, at eventsPerSecond.

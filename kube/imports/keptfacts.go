@@ -8,8 +8,8 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // byPodsService is the index of Services by the Service that selects their pods; see [keptname.PodsAnnotation].

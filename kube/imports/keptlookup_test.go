@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 func TestLookUpKeptNameReadsTheSlices(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
 )
 

@@ -7,7 +7,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/federator/federator/internal/kube/othermesh"
+	"github.com/federator/federator/kube/othermesh"
 )
 
 // istiod ignores every EndpointSlice with the label multicluster.kubernetes.io/service-name, which the Multi-Cluster Services

@@ -5,7 +5,7 @@ import (
 	"encoding/base32"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Labels and annotations of the objects written here.

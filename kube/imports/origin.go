@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Knowledge holds the versions of a replica's data. The writer compares it with an object's [Origin], so that it never

@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/maintenance"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/maintenance"
 )
 
 // ownPods is the catalog with the cluster's own pods as this replica reads them from the API server.

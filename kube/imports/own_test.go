@@ -12,10 +12,10 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/maintenance"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/proxyrules"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/maintenance"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/proxyrules"
 )
 
 // readsPods gives the replica its cluster's export, as if from the API server.

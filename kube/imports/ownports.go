@@ -7,7 +7,7 @@ import (
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // A pod may lack a named target port, as the old pods do while a Deployment gains a port. Kubernetes lists it in a slice without

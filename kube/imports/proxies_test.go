@@ -14,9 +14,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/proxyrules"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/proxyrules"
 )
 
 // misread returns an error if a proxy uses a backend that kube-proxy does not, or has none although kube-proxy has a ready one.

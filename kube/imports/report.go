@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // reportExport brings the conditions of this cluster's ServiceExport up to date.

@@ -12,8 +12,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/kubenames"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )

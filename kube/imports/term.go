@@ -9,10 +9,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/locality/follow"
 )
 
 const (

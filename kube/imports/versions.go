@@ -3,7 +3,7 @@ package imports
 import (
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
 )
 

@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // DNS answers with the IPs that VIPs holds. One ServiceImport goes through a series of states, and its IPs are left out

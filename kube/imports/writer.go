@@ -13,10 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/follow"
-	"github.com/federator/federator/internal/kube/keptname"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
+	"github.com/federator/federator/kube/keptname"
+	"github.com/federator/federator/locality/follow"
 )
 
 const (

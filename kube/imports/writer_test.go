@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/leaks"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

@@ -20,7 +20,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	mcs "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned"
 
-	"github.com/federator/federator/internal/kube/kubenames"
+	"github.com/federator/federator/catalog/kubenames"
 )
 
 // DefaultNamespace is the default namespace of an installation.

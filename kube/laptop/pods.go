@@ -15,8 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/pod"
-	"github.com/federator/federator/peering/pb"
 )
 
 // Selector selects the pods of federator in its namespace.

@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/federator/federator/internal/kube/kubenames"
+	"github.com/federator/federator/catalog/kubenames"
 )
 
 // The objects through which pods join. They are in the pods' namespace.

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/federator/federator/internal/kube/kubenames"
+	"github.com/federator/federator/catalog/kubenames"
 )
 
 // Member is a replica of the local region and cluster.

@@ -1,9 +1,9 @@
 package policyfile
 
 import (
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/strictyaml"
 	"github.com/federator/federator/locality"
-	"github.com/federator/federator/strictyaml"
 )
 
 // NamedPolicy is one document of a policies file. Its name is "default" or the

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/strictyaml"
 )
 
 const fileWithEveryField = `# policies of the shop

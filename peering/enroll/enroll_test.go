@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/peertest"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/test/support/peertest"
 )
 
 // The server is a replica of us-west. Replica b joins that region, and gets a certificate that verifies under the returned trust

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/peertest"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/test/support/peertest"
 )
 
 // A client sends join requests with one malformed part, then wrong secrets, then an oversized nonce. No replica may be admitted.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // RenewRequest asks for a new certificate for a replica whose certificate has expired.

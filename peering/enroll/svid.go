@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/token"
 )
 

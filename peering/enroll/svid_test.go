@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/peertest"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/test/support/peertest"
 )
 
 // podRequest returns a pod's request for the identity shop/web at the given addresses.

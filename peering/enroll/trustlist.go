@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // TrustList fetches the signed trust list from the replica at address, which must match the

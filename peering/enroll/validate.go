@@ -7,9 +7,9 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // The size limits of a join request, in bytes.

@@ -15,15 +15,15 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/peertest"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/peertest"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/port"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/peertest"
 )
 
 func TestEvictClosesOnlyOneConnection(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/port"
+	"github.com/federator/federator/test/support/peertest"
 )
 
 func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/peertest"
 	"github.com/federator/federator/peering/port"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/peertest"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/must"
 )
 
 // receiverStream hands each event to a receiver as if it had crossed the wire.

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // File layout: the bucket "meta" holds the schema. The bucket "regions" has one bucket per

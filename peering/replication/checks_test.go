@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // An older release rejects an unknown kind of health check, which would break its replication stream. So an HTTPS check is sent

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 func genLabel() *rapid.Generator[string] {

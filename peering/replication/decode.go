@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kinds/kindindex"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kindindex"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // RecordFromPB validates and converts a received record. The error names the field that breaks a rule.

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // RecordToPB converts a record to its protobuf form. Free text is made printable, and cut to the length that receivers accept.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Exports provides the data that a [Server] streams: the local region and the imported ones.

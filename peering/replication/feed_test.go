@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // The region is in epoch 3, and has published more deltas than the feed keeps (feedDeltas). Each case is the version that a

@@ -7,9 +7,9 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // rewriteAsOlderRelease rewrites the cached region eu as a release without properties would have stored it. The entry for knownFields is

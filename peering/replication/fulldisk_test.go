@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/smalldisk"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/smalldisk"
 )
 
 // largeSnapshot is a region with n services.

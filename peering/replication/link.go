@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 )
 
 // link keeps one region imported. Its goroutine opens a session with the best upstream, reads

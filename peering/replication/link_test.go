@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // us imports the records of eu with one snapshot, and a later change as a delta. Its copy must then equal the original.

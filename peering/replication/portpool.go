@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // maxPooledPorts limits the ports that a [portPool] remembers. It starts over when it has more.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/must"
 )
 
 // setWithPorts returns a set with one endpoint for each number of its port. The endpoint does not override the port if that is 0.

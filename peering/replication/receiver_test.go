@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/must"
 )
 
 // recordingStream is a stream that records what the server sends.

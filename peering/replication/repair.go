@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 var errDiverged = errors.New("this replica has other records than the region at the same version")

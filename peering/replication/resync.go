@@ -3,7 +3,7 @@ package replication
 import (
 	"reflect"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // resync is a faster [Tee.Reset] for a newly received snapshot, most of whose records are usually unchanged. It reuses the

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // upstream is a source of a region's state: a replica of that region, or a local replica that relays it.

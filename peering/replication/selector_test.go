@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // Random values for upstreamSelector.failed, which scales the backoff by 0.5 plus the value.

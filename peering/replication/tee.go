@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // View is the merged catalog that receives the imports. catalog.Catalog implements it.

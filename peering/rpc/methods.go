@@ -1,7 +1,7 @@
 package rpc
 
 import (
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/acmepb"
 	"github.com/federator/federator/internal/api/authoritypb"
 	"github.com/federator/federator/internal/api/checkerrorspb"
@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/lookupspb"
 	"github.com/federator/federator/internal/api/outsidepb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/plaintextpb"
 	"github.com/federator/federator/internal/api/presencepb"
 	"github.com/federator/federator/internal/api/publicdnspb"
@@ -25,7 +26,6 @@ import (
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/internal/api/writespb"
-	"github.com/federator/federator/peering/pb"
 )
 
 // need is the kind of caller that a method requires: one of the constants below, or an operator's role.

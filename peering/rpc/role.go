@@ -3,7 +3,7 @@ package rpc
 import (
 	"context"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // RequireRole returns an error unless the caller of ctx has the role. It is for methods whose role

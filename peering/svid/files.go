@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 func names(t *testing.T, dir string) []string {

@@ -10,7 +10,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // The keeper runs twice with each format. The first run must fetch a certificate, because the files do not have that format yet. The

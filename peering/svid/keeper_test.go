@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // Certificates last an hour, so one is fetched at the start and another every 30 minutes: 12 in five and a half hours.

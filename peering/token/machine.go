@@ -3,7 +3,7 @@ package token
 import (
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
 )
 

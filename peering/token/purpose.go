@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // maxPurpose is the bound of a token's purpose in the state, in bytes.

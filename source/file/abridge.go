@@ -3,7 +3,7 @@ package file
 import (
 	"bytes"
 
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/internal/strictyaml"
 )
 
 // findMistakes returns the mistakes of a file without parsing its valid services again. It parses

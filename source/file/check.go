@@ -7,8 +7,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/strictyaml"
 )
 
 // The limits and defaults of a health check.

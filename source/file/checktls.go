@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/strictyaml"
 )
 
 // ReadFile reads a file that a services file refers to, such as a caFile.

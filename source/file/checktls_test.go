@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // certificate returns the PEM of a certificate.

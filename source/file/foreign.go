@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/internal/strictyaml"
 )
 
 // The formats of other tools that users pass by mistake.

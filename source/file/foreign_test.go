@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 func TestAFileOfAnotherToolIsRecognisedByName(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/strictyaml"
 	"github.com/federator/federator/internal/yamlinput"
-	"github.com/federator/federator/strictyaml"
 )
 
 // errNeedsFullParse means that the file has a layout that cannot be parsed in parts.

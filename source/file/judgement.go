@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/strictyaml"
 	"github.com/federator/federator/source"
-	"github.com/federator/federator/strictyaml"
 )
 
 // judgement is the result of parsing one version of a services file.

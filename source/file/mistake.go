@@ -10,8 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/federator/federator/internal/strictyaml"
 	"github.com/federator/federator/internal/yamlinput"
-	"github.com/federator/federator/strictyaml"
 )
 
 // Mistakes is everything wrong with a services file, in order of lines.

@@ -6,8 +6,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/strictyaml"
 )
 
 // plainEndpoints is a shortcut for [reader.endpointList], which prepares error messages for every

@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/internal/strictyaml"
 )
 
 // outline prints all that the reader uses of a valid service's node.

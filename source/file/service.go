@@ -9,9 +9,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/hostnames"
-	"github.com/federator/federator/strictyaml"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/source/hostnames"
 )
 
 func (r *reader) ports(n *yaml.Node, at string) []catalog.Port {

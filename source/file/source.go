@@ -13,7 +13,7 @@ import (
 	"time"
 	"weak"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source"
 )

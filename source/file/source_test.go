@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/leaks"
 	"github.com/federator/federator/source"
+	"github.com/federator/federator/test/support/leaks"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/source"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // bench is a services file that is read when the test says so, at a time that the test

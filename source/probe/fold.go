@@ -1,6 +1,6 @@
 package probe
 
-import "github.com/federator/federator/federation/catalog"
+import "github.com/federator/federator/catalog"
 
 // State is the health of one endpoint. Against counts the consecutive results that contradict it.
 type State struct {

@@ -3,7 +3,7 @@ package probe
 import (
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 func TestFoldCountsConsecutiveResults(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 func TestAnImmediateCloseIsAFailureOnlyForAServiceWithIdentities(t *testing.T) {

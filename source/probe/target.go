@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/hostnames"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/source/hostnames"
 )
 
 // Key identifies a probed endpoint.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/test/support/issuer"
 )
 
 // versions is the number of backends. Version N is the service shop/vN, and answers "vN".

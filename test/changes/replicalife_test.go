@@ -17,11 +17,11 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // rightWithin is how long ago an answer without the stale mark may last have been right. A replica marks its answers after 3 s.

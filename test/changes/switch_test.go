@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/issuer"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // referee compares each response with the configurations that were in force while its request ran.

@@ -21,12 +21,12 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube/imports"
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/internal/load"
+	"github.com/federator/federator/test/support/must"
 )
 
 // These tests follow docs/adoption.md with an application that has its own names, its own ingress controller (Traefik) and

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/internal/load"
+	"github.com/federator/federator/test/support/must"
 )
 
 // The clients of the application. Each call has a connection of its own, and is never repeated. The frontend pods call http://web,

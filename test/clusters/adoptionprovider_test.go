@@ -17,7 +17,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 const publicName = "shop.example"

@@ -12,9 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 const meshedNamespace = "meshed"

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/components"
+	"github.com/federator/federator/install/components"
+	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // podsLeaveThroughAnEgressGateway calls a server on the node's own network, which is outside for a sidecar. Nothing keeps a pod from

@@ -19,10 +19,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/pod"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // exposed is a federation with one cluster for each expose mode. Its pods cannot reach those of other clusters.

@@ -19,12 +19,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	federator "github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/pod"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/replica"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // What federator is called in a cluster.
@@ -226,7 +226,7 @@ func (f *federation) form(ctx context.Context, lifetime certificates) error {
 // found has the first pod of the first cluster found the trust domain. The recovery
 // key is nobody's: only its public half goes to the cluster.
 func (f *federation) found(ctx context.Context) error {
-	_, recipient, err := federator.NewRecoveryKey()
+	_, recipient, err := replica.NewRecoveryKey()
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/pod"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestEveryClusterKnowsTheReplicasOfAll(t *testing.T) {

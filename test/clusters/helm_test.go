@@ -15,11 +15,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	federator "github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/test/installed"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/pod"
+	"github.com/federator/federator/replica"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/installed"
+	"github.com/federator/federator/test/support/must"
 )
 
 // releases are the Helm releases in two clusters.
@@ -76,7 +76,7 @@ func (r releases) found() {
 			must.OK(r.T, r.west.apply(r.Context(), crds[i:i+1]))
 		}
 	}
-	_, recipient, err := federator.NewRecoveryKey()
+	_, recipient, err := replica.NewRecoveryKey()
 	must.OK(r.T, err)
 	r.sync(r.west, "trustDomain="+trustDomain, "recoveryRecipient="+recipient)
 }

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // images are the archives that every node loads. All clusters of the test binary share them.

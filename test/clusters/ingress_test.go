@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // get returns the body of a response with status 200. Each call has a connection of its own.

@@ -20,9 +20,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/test/support/must"
 )
 
 // installIngress installs one replica with ingress.
@@ -49,7 +49,7 @@ func (c *cluster) installGatewayAPI(ctx context.Context, channel string) error {
 		if err != nil {
 			return err
 		}
-		objects, err := link.Objects(text)
+		objects, err := install.Objects(text)
 		if err != nil {
 			return err
 		}

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // conformanceSample has a test or two of each kind of route and policy. Few of them need a Gateway of their own.

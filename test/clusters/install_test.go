@@ -20,7 +20,7 @@ import (
 	"k8s.io/client-go/restmapper"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/test/controlplane"
 )
 

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // movedApplication is testdata/istio in one cluster.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // mcsImage stands in for both images of the suite's pods, whose scripts use socat, nc, nslookup, grep and awk.

@@ -17,9 +17,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // meshed is a shop whose pods have nothing but what "federator mesh" adds. In each cluster frontend

@@ -5,7 +5,7 @@ package clusters
 import (
 	"testing"
 
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // What users do in a namespace disturbs nobody in another: most of it is waiting, which

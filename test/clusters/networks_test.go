@@ -17,10 +17,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/must"
 )
 
 const (

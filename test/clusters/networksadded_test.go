@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	federator "github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/replica"
+	"github.com/federator/federator/test/support/must"
 )
 
 // The first cluster starts without a network, as in an existing federation.
@@ -16,7 +16,7 @@ func TestNetworksAreAddedToAHelmInstallation(t *testing.T) {
 	n := openTwoNetworks(t)
 	r := releases{n.shop, n.west, n.central}
 	must.OK(t, n.each(t.Context(), func(ctx context.Context, c *cluster) error { return c.makeNamespace(ctx, namespace) }))
-	_, recipient, err := federator.NewRecoveryKey()
+	_, recipient, err := replica.NewRecoveryKey()
 	must.OK(t, err)
 	r.sync(n.west, "replicas=1", "trustDomain="+trustDomain, "recoveryRecipient="+recipient)
 	_, err = r.helm(n.central, "install", "federator", root+"/deploy/chart", "--set", "region=eu-central,replicas=1,network=gcp-eu")

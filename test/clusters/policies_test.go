@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // policyNamespace has a server and a caller with sidecars in each of two clusters.

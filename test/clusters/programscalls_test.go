@@ -16,8 +16,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/must"
 )
 
 // program is a server and its own client.

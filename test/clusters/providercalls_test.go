@@ -17,11 +17,11 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/proxyrules"
 	"github.com/federator/federator/kube/imports"
+	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/proxyrules"
 )
 
 // The Deployments of each cluster of a provider. All but plainCaller have sidecars.

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	federator "github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/replica"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // Each of these tests follows the manual in two clusters that imitate a provider, and that are in separate networks.
@@ -189,7 +189,7 @@ func (withHelm) form(h hosted) {
 		must.OK(h.T, err)
 	}
 	first, second := h.clusters[0], h.clusters[1]
-	_, recipient, err := federator.NewRecoveryKey()
+	_, recipient, err := replica.NewRecoveryKey()
 	must.OK(h.T, err)
 	install(first, "--wait", "--set", "trustDomain="+trustDomain+",recoveryRecipient="+recipient)
 	install(second)

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/must"
 )
 
 // startIngressWithShortCertificates shortens the lifetime of workload certificates before the ingress controller gets

@@ -12,9 +12,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/kube/imports"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestCallersLeaveARegionThatIsCutOffWhichServesItsOwn(t *testing.T) {

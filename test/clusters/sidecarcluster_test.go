@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // openSidecarCluster starts the cluster us-west, and installs one replica with sidecars. With -kubeconfig it uses an

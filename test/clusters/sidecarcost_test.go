@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/must"
 )
 
 // startSamples is how many pods of each kind are started.

@@ -18,12 +18,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/sidecar/cni"
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/components"
+	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/install/components"
+	"github.com/federator/federator/mesh/cni"
+	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // nodePlugins is the node's directory of CNI plugins.

@@ -15,10 +15,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // withoutWest is where calls go while us-west does not serve.

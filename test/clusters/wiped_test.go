@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // This comes late: what other tests look back at, such as the audit log, goes with the

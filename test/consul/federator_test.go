@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // federation is federator with its defaults, and a services file for each region.

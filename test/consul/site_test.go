@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/consul"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // The client is in west. The service that it calls runs in east, which is nearer, and in south.

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 // cgroupRoot is where the hierarchies of cgroup v1 are mounted, or the only one of cgroup v2.

@@ -17,8 +17,8 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube"
+	"github.com/federator/federator/test/support/must"
 )
 
 var three = []string{"us-west", "eu-central", "asia-east"}

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/test/support/leaks"
 )
 
 // abandonArgument makes this test binary the child of a test that kills it.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestNoTwoClustersOfAMachineHaveAnAddressOrPortInCommon(t *testing.T) {

@@ -2,7 +2,7 @@
 
 package controlplane
 
-import "github.com/federator/federator/internal/test/proxyrules"
+import "github.com/federator/federator/test/support/proxyrules"
 
 // Profile says how a cluster differs from one of kubeadm, which is the zero value.
 type Profile struct {

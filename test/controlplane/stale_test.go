@@ -18,8 +18,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/kube/corefile"
+	"github.com/federator/federator/install/corefile"
+	"github.com/federator/federator/test/support/must"
 )
 
 // replicaDNS answers every A query with its current address, and AAAA queries with no record.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // The region west has the clusters west-1 with one replica, and west-2 with two. Losing west-2 therefore loses the quorum too.

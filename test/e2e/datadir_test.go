@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func TestASecondAgentOnADataDirectoryIsToldWhoHasIt(t *testing.T) {

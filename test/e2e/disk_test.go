@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/smalldisk"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/smalldisk"
 )
 
 func TestAFullDiskIsNamedStopsNoLookupAndLosesNothing(t *testing.T) {

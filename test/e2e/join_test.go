@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func TestReplicasJoinByTokensOfAnyRegion(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // leftWithin is longer than a replica that leaves may go on serving its region's

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func TestTheLogHasNoWarningAtFirstAndThenTellsOfAnOutage(t *testing.T) {

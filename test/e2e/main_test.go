@@ -6,9 +6,9 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/parallel"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestMain(m *testing.M) {

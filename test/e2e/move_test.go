@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // seesAt checks that a replica knows where another one is.

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/internal/api/evacuationpb"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func TestOperatorsActFromAfarWithinTheirRolesAndAreAudited(t *testing.T) {

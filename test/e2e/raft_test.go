@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // apply writes a policy for a service of that name, over the CLI of a replica.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 func TestAnOperatorOfATaintedCAIsToldWhy(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/await"
 )
 
 // The certificate of httptest is for example.com.

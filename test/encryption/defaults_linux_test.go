@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const strictWithDefaultDeny = `{apiVersion: federator.dev/v1alpha1, kind: FederationPolicy, metadata: {name: baseline},

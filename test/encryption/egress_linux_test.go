@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // callThroughEgressGateway watches only the caller's link, because the server asks for plaintext from the gateway.

@@ -14,10 +14,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const checkedRoute = `

@@ -5,7 +5,7 @@ package encryption
 import (
 	"fmt"
 
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // namePorts makes port 80 of a service strict, and then starts an endpoint that serves it under another name or number.

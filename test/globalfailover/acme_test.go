@@ -24,9 +24,9 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/manual"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/manual"
 )
 
 const challengeName = "_acme-challenge." + host + "."

@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/ingresstest"
 )
 
 const httpsGateway = `

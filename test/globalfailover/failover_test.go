@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/drill"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func TestGlobalFailover(t *testing.T) {

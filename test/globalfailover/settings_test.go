@@ -15,10 +15,10 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func TestGatewaysOnMachines(t *testing.T) {

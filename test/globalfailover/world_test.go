@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/manual"
 )
 
 const host = "www.app.example.com"

@@ -18,11 +18,11 @@ import (
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/spiffe/bundle"
-	tokens "github.com/federator/federator/internal/spiffe/jwtsvid"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/peering/pb"
+	tokens "github.com/federator/federator/identity/jwtsvid"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds/bundle"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 func keyOf(token *jwtsvid.SVID) string {

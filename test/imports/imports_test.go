@@ -12,20 +12,16 @@ const module = "github.com/federator/federator/"
 
 // Groups of packages. As in the go command, "a/..." stands for a and every package below it.
 const (
-	tests     = " docs/... test/... internal/test/... "
-	programs  = " cmd/... deploy/... "
-	utilities = " internal/brief internal/lazyregexp internal/problem internal/wait internal/host/... internal/yamlinput internal/pemfile identity "
-	replica   = " federation federation/inpod federation/operator federation/internal/... "
-	features  = ` internal/sidecar/... internal/machine/... internal/ingress/... internal/eastwest/... internal/egress/...
-		internal/signals/... internal/rollout/... internal/drillrun/... internal/explain/... internal/preview internal/ui/...
-		internal/lookups internal/connprobe internal/checkerrors
-		internal/callgraph internal/whatif internal/outside internal/egressgateway/... internal/telemetry/... internal/dataplane/... `
-	// values are the types and pure functions of policies and features that the stages of the core work with.
-	values = ` internal/policy/... internal/hostnames internal/kinds/kindindex internal/signals `
+	tests     = " docs/... test/... "
+	utilities = ` internal/brief internal/lazyregexp internal/problem internal/wait internal/host/... internal/strictyaml internal/yamlinput
+		internal/pemfile identity `
+	// values are the types and pure functions with which resolution works.
+	values = " catalog/... locality source/hostnames signals "
 	// serving answers clients from the catalog.
-	serving = " dns kube/imports internal/follow internal/xds/... internal/wiring/xds internal/bootstrap "
+	serving = " dns kube/imports locality/follow xds/... replica/xds bootstrap "
 	// writing decides what the catalog holds.
-	writing = " federation/state federation/gossip/... source/... kube/exports kube/intents peering/replication internal/region/... "
+	writing = ` federation/state federation/gossip/... federation/consensus federation/publisher source source/file source/probe
+		kube/exports replica/intents peering/replication `
 )
 
 // rule forbids the packages of from to import those of to. Tests are not bound by it.
@@ -35,35 +31,23 @@ type rule struct {
 	reason           string
 }
 
+// rules add to the layers of ARCHITECTURE.md, which TestLayersImportOnlyDownward enforces.
 var rules = []rule{
 	{
 		from: "...", exceptFrom: tests, to: tests,
 		reason: "the product does not contain its tests",
 	},
 	{
-		from: "...", exceptFrom: tests + programs, to: programs,
-		reason: "only the command line knows the command line and the manifests",
-	},
-	{
-		from: "...", exceptFrom: tests + programs + "federation federation/inpod", to: "federation federation/inpod federation/operator",
-		reason: "package federation connects the parts of a replica, and they do not know it",
-	},
-	{
-		from: "...", exceptFrom: tests + programs + replica, to: replica,
-		reason: "a feature reaches the replica only through internal/feature and internal/region",
+		from: "replica/...", exceptFrom: "replica replica/inpod", to: "replica replica/inpod replica/operator",
+		reason: "package replica connects the parts of a replica, and they do not know it",
 	},
 	{
 		from: utilities, to: "...", exceptTo: utilities,
 		reason: "utilities know nothing of services",
 	},
 	{
-		from: values + "federation/catalog/... locality/...",
-		to:   "...", exceptTo: utilities + values + "federation/catalog locality strictyaml",
+		from: values, to: "...", exceptTo: utilities + values,
 		reason: "the catalog, resolution and the values that they work with do no I/O",
-	},
-	{
-		from: "federation/catalog/...", to: "locality",
-		reason: "resolution comes after the catalog",
 	},
 	{
 		from: serving, to: writing,
@@ -74,11 +58,7 @@ var rules = []rule{
 		reason: "sources and replication do not know how services are served",
 	},
 	{
-		from: writing + "peering/... dns kube/imports internal/feature/...", to: features, exceptTo: values,
-		reason: "the core knows only the values of a feature",
-	},
-	{
-		from: "...", exceptFrom: tests + programs + "federation internal/ui/...", to: "internal/ui/...", exceptTo: "internal/ui/reportpage",
+		from: "replica/...", exceptFrom: "replica replica/ui/...", to: "replica/ui/...",
 		reason: "the web page shows the other features, and they do not know it",
 	},
 }
@@ -121,15 +101,13 @@ func TestEveryPatternOfARuleMatchesAPackage(t *testing.T) {
 
 func TestTheRulesForbidImportsAgainstTheFlowOfData(t *testing.T) {
 	for from, to := range map[string]string{
-		"internal/ingress/compile": "federation/operator",
-		"internal/wait":            "federation/catalog",
-		"federation/catalog":       "internal/wiring/xds",
-		"internal/policy/access":   "peering/pb",
-		"dns":                      "federation/state",
-		"source/file":              "dns",
-		"federation/state":         "internal/ingress/compile",
-		"internal/machine/leases":  "internal/ui/live",
-		"cmd/federator":            "internal/test/await",
+		"replica/diagnose":      "replica/operator",
+		"replica/explain":       "replica/ui/live",
+		"internal/wait":         "internal/api/pb",
+		"catalog/policy/access": "internal/api/pb",
+		"dns":                   "federation/state",
+		"kube/exports":          "dns",
+		"cmd/federator":         "test/support/await",
 	} {
 		if !slices.ContainsFunc(rules, func(r rule) bool { return r.forbids(from, to) }) {
 			t.Errorf("%s may import %s", from, to)

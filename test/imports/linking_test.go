@@ -11,22 +11,19 @@ import (
 var largeDependencies = []struct{ name, importPath, allowed string }{
 	// Every typed client imports the scheme, and with it all API groups.
 	{"the Kubernetes clientset", "k8s.io/client-go/kubernetes/scheme", `
-		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/replica cmd/federator/internal/service deploy docs
-		federation federation/inpod federation/internal/admission federation/internal/kubecluster internal/sidecar/cni
-		internal/ingress/kubefeed internal/wiring/kubesync internal/ingress/provisioner internal/sidecar/localsource internal/sidecar/podpatch
-		internal/kube/crdsync internal/kube/keptname/keeping
-		internal/wiring/objectsync internal/kube/podsigner kube kube/attest kube/exports kube/imports kube/intents kube/laptop
-		internal/kube/podzones internal/kube/podrecovery internal/signals/health
-		internal/wiring/probe kube/link kube/pod
+		cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/service deploy docs
+		ingress/kubefeed ingress/provisioner install install/keeping install/probe kube kube/attest kube/crdsync kube/exports
+		kube/imports kube/laptop kube/pod kube/podrecovery kube/podsigner kube/podzones mesh/cni mesh/localsource mesh/podpatch
+		replica replica/admission replica/inpod replica/intents replica/kubecluster replica/kubesync replica/objectsync
+		signals/health
 	`},
 	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `
-		cmd/federator cmd/federator/internal/cluster cmd/federator/internal/demo cmd/federator/internal/identity
-		cmd/federator/internal/replica cmd/federator/internal/service cmd/federator/internal/podagent deploy docs federation
-		federation/inpod internal/telemetry/taprelay federation/internal/xdsserver internal/machine/mesh internal/ingress/ratelimit
-		internal/spiffe/workloadapi internal/wiring/xds internal/bootstrap internal/xds/ir internal/telemetry/lrs
-		internal/sidecar/sidecarxds internal/xds/relay internal/telemetry/envoystats internal/telemetry/tap internal/xds/translate
-		internal/eastwest/eastwestxds internal/ingress/edgefilters internal/ingress/ingressxds internal/egressgateway/egressxds
-		internal/xds/translate/grpc internal/telemetry/cause test/internal/transparency internal/signals/health
+		bootstrap cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/demo
+		cmd/federator/internal/identity cmd/federator/internal/podagent cmd/federator/internal/service deploy docs
+		ingress/edgefilters ingress/ingressxds ingress/ratelimit machine/mesh machine/workloadapi mesh/eastwest/eastwestxds
+		mesh/egressxds mesh/sidecarxds replica replica/inpod replica/xds replica/xdsserver signals/health telemetry/cause
+		telemetry/envoystats telemetry/lrs telemetry/tap telemetry/taprelay test/internal/transparency xds/ir xds/relay
+		xds/translate xds/translate/grpc
 	`},
 }
 

@@ -14,6 +14,7 @@ import (
 type listed struct {
 	ImportPath, Dir           string
 	Imports, Deps             []string
+	GoFiles, IgnoredGoFiles   []string
 	TestImports, XTestImports []string
 }
 
@@ -41,7 +42,7 @@ func list(t *testing.T, fields string, patterns ...string) []listed {
 // ownPackages returns the packages of the module with their direct imports.
 func ownPackages(t *testing.T) []listed {
 	t.Helper()
-	all := list(t, "ImportPath,Dir,Imports,TestImports,XTestImports", "./...")
+	all := list(t, "ImportPath,Dir,GoFiles,IgnoredGoFiles,Imports,TestImports,XTestImports", "./...")
 	for _, p := range all {
 		dependOnSources(t, p.Dir)
 	}

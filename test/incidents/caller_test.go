@@ -23,12 +23,12 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/tappb"
-	"github.com/federator/federator/internal/signals"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/signals"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // callerFault is a row of the table in which the servers are healthy, and the caller is broken.

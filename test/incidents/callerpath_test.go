@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // lostWithin is how long a replica may take to report a sidecar: 40 seconds for its pings, 10 for the sidecar to come back, and

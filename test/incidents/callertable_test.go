@@ -24,10 +24,10 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/federator/federator/internal/signals"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/signals"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func causes(all ...signals.Cause) []signals.Cause { return all }

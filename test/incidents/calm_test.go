@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/issuer"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // calmFor is how long a row is watched after its last event. It is longer than an outage may stay unnamed.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/signals/health"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/signals/health"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
 )

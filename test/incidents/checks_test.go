@@ -11,11 +11,11 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/federator/federator/internal/feature"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // checks runs "federator check" again and again for all rows, and keeps every result.

@@ -17,10 +17,10 @@ import (
 	xdscredentials "google.golang.org/grpc/credentials/xds"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/xds/inprocess"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/xds/inprocess"
 )
 
 // get calls a path of the row's service through the sidecar of the frontend.

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/signals/health"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/signals/health"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // These incidents are not in the table, because the client need not notice them, or because they affect the whole world.

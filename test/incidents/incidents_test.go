@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // namedWithin is how long after the first failed call check may still be silent.

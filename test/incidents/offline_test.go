@@ -5,8 +5,8 @@ package incidents
 import (
 	"testing"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestASidecarWithoutARouteToItsNameServerSaysSo(t *testing.T) {

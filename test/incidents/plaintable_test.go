@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/nameserver"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/nameserver"
 )
 
 // misnamed returns the build of a row whose client gets another name. NAME stands for that of the row.

@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/issuer"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/issuer"
 )
 
 // incidents are the rows. The slowest come first, so that the others run beside them.

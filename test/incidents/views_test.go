@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/signals"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
 )

@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
 )
 
 // underLoad sends requests until the function that it returns is called. Each must be answered by a backend.

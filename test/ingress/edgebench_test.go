@@ -27,12 +27,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 const rateLimitTable = "ingress"

@@ -21,11 +21,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/issuer"
+	"github.com/federator/federator/test/support/must"
 )
 
 // edgeRegion is a region of three agents, and two Envoys of the Gateway shop/public.

@@ -15,16 +15,16 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/ingress/edgepolicy"
-	"github.com/federator/federator/internal/ingress/ratelimit"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/xds"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/ingress/compile"
+	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/ingress/ratelimit"
+	"github.com/federator/federator/replica/xds"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/issuer"
+	"github.com/federator/federator/test/support/must"
 )
 
 // Package edgefilters tests each filter. These tests show that policies reach a running gateway, and change it safely.

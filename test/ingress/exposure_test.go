@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/xds"
+	"github.com/federator/federator/replica/xds"
+	"github.com/federator/federator/test/support/must"
 )
 
 const nobody = "clientAddresses: {allow: [192.0.2.1]}"

@@ -20,12 +20,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/ingress/edgepolicy"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/issuer"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // extended is a Gateway with a processor and further upgrades. Its routes have the names of their hosts.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
 )
 
 // authorizing is a Gateway whose routes have the names of their hosts, and ask an authServer.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
 )
 
 func TestTheFaultsOfAnEnvoyAreReported(t *testing.T) {

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/manual"
 )
 
 // TestTheGuide follows docs/ingress.md with an agent, on ports that need no privilege.

@@ -18,14 +18,14 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/wiring/xds"
-	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/ingress/compile"
+	"github.com/federator/federator/replica/xds"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	"github.com/federator/federator/xds/translate"
 )
 
 // askForKeyPair connects as a workload, claims to be an Envoy of a Gateway unless that is empty, and returns the

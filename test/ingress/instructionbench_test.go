@@ -5,10 +5,10 @@ package ingress
 import (
 	"testing"
 
-	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/callgrind"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/envoy"
 )
 
 func TestPerformanceIngressInstructions(t *testing.T) {

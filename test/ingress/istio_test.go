@@ -10,10 +10,10 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/federator/federator/internal/convert/istio"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/convert/istio"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/issuer"
+	"github.com/federator/federator/test/support/must"
 )
 
 // istioSite is behind a load balancer, admits an office, and has the usual login of oauth2-proxy with a JWT. Its first

@@ -30,20 +30,20 @@ import (
 	gatewayapi "sigs.k8s.io/gateway-api/apis/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/compile"
-	"github.com/federator/federator/internal/ingress/secretreport"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/sandbox"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/ingress/compile"
+	"github.com/federator/federator/ingress/secretreport"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/sandbox"
 )
 
 // kubeGateway is an agent that reads a real API server, and the Envoy of its Gateway shop/edge.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
 )
 
 // endlessBackend answers every request with data that never ends, and counts the bytes that it has sent.

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // oldController does for one Ingress what ingress-nginx does. It marks its requests.

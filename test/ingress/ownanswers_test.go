@@ -19,12 +19,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/internal/api/tappb"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
+	"github.com/federator/federator/test/support/xdsserver"
+	"github.com/federator/federator/xds/ir"
 )
 
 const ownAnswerPolicies = `---

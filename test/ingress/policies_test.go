@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/telemetry/lrs"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/wiring/xds"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/replica/xds"
+	"github.com/federator/federator/telemetry/lrs"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 func TestPoliciesAndFailoverOfAServiceApply(t *testing.T) {

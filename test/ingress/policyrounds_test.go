@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/issuer"
+	"github.com/federator/federator/test/support/issuer"
 )
 
 // This file generates the routes and the requests of TestNoRequestGetsAroundItsPolicy. It knows what each route was

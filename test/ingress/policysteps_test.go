@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/issuer"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/issuer"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // This file has the steps of TestNoRequestGetsAroundItsPolicy that are not random.

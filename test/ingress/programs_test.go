@@ -19,11 +19,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/parallel"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // patience is how long a test waits for any condition on a busy machine.

@@ -14,14 +14,14 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
 )
 
 const ingressTable = "ingress"

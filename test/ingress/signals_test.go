@@ -7,8 +7,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestAGatewayReportsEachRequestAndConnectionOnce(t *testing.T) {

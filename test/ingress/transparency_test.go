@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/federator/federator/internal/test/ingresstest"
 	"github.com/federator/federator/test/internal/transparency"
+	"github.com/federator/federator/test/support/ingresstest"
 )
 
 func TestTransparency(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // cluster is a configuration of kind, as far as it matters here.

@@ -13,12 +13,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/test/installed"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/installed"
+	"github.com/federator/federator/test/support/must"
 )
 
 const enforcerDisabled = "admissions.enforcer/disabled"
@@ -52,7 +52,7 @@ func TestInstallTakesTheSelectorsBackOnlyFromAKS(t *testing.T) {
 	c, err := laptop.New(admin.Config, laptop.Access{Context: west})
 	must.OK(t, err)
 	manifests, _ := rendered(t, deploy.Values{Region: west, Sidecars: inject.Installation{Enabled: true}})
-	install := func() error { return link.Install(t.Context(), c, nil, manifests, func(string) {}) }
+	install := func() error { return install.Install(t.Context(), c, nil, manifests, func(string) {}) }
 	must.OK(t, install())
 	want := webhooksOf(t, admin)
 

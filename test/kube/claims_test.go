@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/test/support/must"
 )
 
 // spokenOf makes an export and a policy of which federator and, of the export, somebody

@@ -22,9 +22,9 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // ownResources returns the resource of each of federator's own kinds.

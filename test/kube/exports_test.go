@@ -21,12 +21,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/exports"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // watcher is a source on a real cluster, and what it handed over.

@@ -11,9 +11,9 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const (

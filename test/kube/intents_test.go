@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/test/support/must"
 )
 
 // intents has users of us-west write a policy and a drill for checkout, which the

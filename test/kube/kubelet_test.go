@@ -20,9 +20,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // kubelet is what takes the place of one in a cluster without nodes: it runs the pods

@@ -21,13 +21,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // noAgent is how a command ends that has reached no agent.
@@ -155,7 +155,7 @@ func TestAnOperatorInstallsAndAsksAClusterThroughItsAPIServer(t *testing.T) {
 	founded(c, dir)
 
 	jo := impersonating(t, world, "jo")
-	must.OK(t, grant(t.Context(), cluster, "jo", link.Needs(laptop.DefaultNamespace, link.ToAsk)))
+	must.OK(t, grant(t.Context(), cluster, "jo", install.Needs(laptop.DefaultNamespace, install.ToAsk)))
 	if out, _ := (command{t, jo}).run(0, "", "status", "--context", "jo"); !strings.Contains(out, "federator-0 of us-west") {
 		t.Errorf("found %s", out)
 	}
@@ -225,7 +225,7 @@ func throughItsDNS(c command, cluster *controlplane.Cluster) {
 	if _, errOut := c.run(1, "n\n", "dns", "install", "--context", "us-west"); !strings.Contains(errOut, "nothing was changed") {
 		t.Errorf("found %s", errOut)
 	}
-	if out, _ := c.run(0, "y\n", "dns", "install", "--context", "us-west"); !strings.Contains(out, "+ clusterset.local:53 {") || !strings.Contains(out, "read by the DNS of us-west") && !strings.Contains(out, "changed; "+link.ErrUnseen.Error()) {
+	if out, _ := c.run(0, "y\n", "dns", "install", "--context", "us-west"); !strings.Contains(out, "+ clusterset.local:53 {") || !strings.Contains(out, "read by the DNS of us-west") && !strings.Contains(out, "changed; "+install.ErrUnseen.Error()) {
 		t.Errorf("found %s", out)
 	}
 	asks(t, cluster, name, "the zone to be there", func(answer string) bool { return answer == "1.0.0" })

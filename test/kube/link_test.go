@@ -21,14 +21,14 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/federation"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/replica"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 func copyAll(w io.Writer, r io.Reader) (int64, error) { return io.Copy(w, r) }
@@ -79,15 +79,15 @@ func TestTwoEmptyClustersBecomeOneFederation(t *testing.T) {
 	d := &diary{t: t}
 
 	founds(t, d, west)
-	join := &link.Join{Cluster: central, To: west, Within: 3 * time.Minute, Progress: d.write, Now: time.Now}
+	join := &install.Join{Cluster: central, To: west, Within: 3 * time.Minute, Progress: d.write, Now: time.Now}
 	problems, _ := planned(t, join)
-	if severe := link.Severe(problems); len(severe) != 1 || severe[0].GetCode() != "not-installed" || !strings.Contains(severe[0].GetAction(), "federator install --context eu-central --region REGION\n  federator join --context eu-central --to us-west") {
+	if severe := install.Severe(problems); len(severe) != 1 || severe[0].GetCode() != "not-installed" || !strings.Contains(severe[0].GetAction(), "federator install --context eu-central --region REGION\n  federator join --context eu-central --to us-west") {
 		t.Fatalf("expected the two commands, found %v", problems)
 	}
-	join.Wanted = link.Wanted{Install: true, Region: "eu-central", Cluster: "eu-central", Image: "federator.invalid/federator:dev", Expose: "pod"}
+	join.Wanted = install.Wanted{Install: true, Region: "eu-central", Cluster: "eu-central", Image: "federator.invalid/federator:dev", Expose: "pod"}
 	join.Manifests, join.Definitions = rendered(t, deploy.Values{Region: "eu-central", Replicas: 2})
 	problems, steps := planned(t, join)
-	if len(link.Severe(problems)) > 0 || len(steps) != 4 {
+	if len(install.Severe(problems)) > 0 || len(steps) != 4 {
 		t.Fatalf("expected nothing in the way and four steps, found %v, %q", problems, steps)
 	}
 
@@ -99,7 +99,7 @@ func TestTwoEmptyClustersBecomeOneFederation(t *testing.T) {
 	if r.Already || r.TrustDomain != "acme.example" || r.Region != "eu-central" || r.ToRegion != "us-west" || !slices.Contains(r.Regions, "us-west") {
 		t.Errorf("found %+v", r)
 	}
-	again := &link.Join{Cluster: central, To: west, Progress: d.write, Now: time.Now}
+	again := &install.Join{Cluster: central, To: west, Progress: d.write, Now: time.Now}
 	linkedAlready(t, again)
 	if text := d.text(); strings.Count(text, "made a token") != 1 || strings.Contains(text, token.Prefix) {
 		t.Errorf("expected one token, which nobody sees:\n%s", text)
@@ -112,7 +112,7 @@ func TestTwoEmptyClustersBecomeOneFederation(t *testing.T) {
 
 	t.Run("the cluster is taken out, once", func(t *testing.T) { parted(t, d, central, west) })
 	t.Run("it comes back as a new one", func(t *testing.T) {
-		if problems, steps := planned(t, join); len(link.Severe(problems)) > 0 || len(steps) != 4 {
+		if problems, steps := planned(t, join); len(install.Severe(problems)) > 0 || len(steps) != 4 {
 			t.Fatalf("found %v, %q", problems, steps)
 		}
 		r, err := join.Run(ctx)
@@ -125,10 +125,10 @@ func TestTwoEmptyClustersBecomeOneFederation(t *testing.T) {
 
 // linkedAlready waits until there is nothing left to do, which the command then says. A
 // region that was not heard for a moment is waited for.
-func linkedAlready(t *testing.T, again *link.Join) {
+func linkedAlready(t *testing.T, again *install.Join) {
 	t.Helper()
 	must.OK(t, controlplane.Until(t.Context(), 2*time.Minute, "nothing to be left to do", func(ctx context.Context) error {
-		if problems, steps := again.Plan(ctx); len(link.Severe(problems)) > 0 || len(steps) > 0 {
+		if problems, steps := again.Plan(ctx); len(install.Severe(problems)) > 0 || len(steps) > 0 {
 			return fmt.Errorf("found %v, %q", problems, steps)
 		}
 		if r, err := again.Run(ctx); err != nil || !r.Already {
@@ -143,8 +143,8 @@ func well(t *testing.T, clusters ...*laptop.Cluster) {
 	t.Helper()
 	for _, c := range clusters {
 		must.OK(t, controlplane.Until(t.Context(), time.Minute, c.Context+" to be well", func(ctx context.Context) error {
-			f := link.Look(ctx, c, link.ToAsk)
-			for _, p := range link.Examine(&f) {
+			f := install.Look(ctx, c, install.ToAsk)
+			for _, p := range install.Examine(&f) {
 				if p.GetSeverity() == "error" && p.GetCode() != "dns-zone" {
 					return fmt.Errorf("found %v", p)
 				}
@@ -158,13 +158,13 @@ func well(t *testing.T, clusters ...*laptop.Cluster) {
 // image that is not there, which is how many begin.
 func founds(t *testing.T, d *diary, c *laptop.Cluster) {
 	ctx := t.Context()
-	_, recipient, err := federation.NewRecoveryKey()
+	_, recipient, err := replica.NewRecoveryKey()
 	must.OK(t, err)
 	v := deploy.Values{Region: "us-west", Replicas: 2, TrustDomain: "acme.example", RecoveryRecipient: recipient, Image: noSuchImage}
 	manifests, definitions := rendered(t, v)
-	must.OK(t, link.Install(ctx, c, definitions, manifests, d.write))
+	must.OK(t, install.Install(ctx, c, definitions, manifests, d.write))
 	must.OK(t, controlplane.Until(ctx, time.Minute, "two pods that do not run", func(ctx context.Context) error {
-		f := link.Again(ctx, c)
+		f := install.Again(ctx, c)
 		if len(f.Pods) != 2 || f.Pods[0].Trouble == "" || f.Pods[1].Trouble == "" {
 			return fmt.Errorf("found %+v", f.Pods)
 		}
@@ -172,17 +172,17 @@ func founds(t *testing.T, d *diary, c *laptop.Cluster) {
 	}))
 	v.Image = ""
 	manifests, definitions = rendered(t, v)
-	must.OK(t, link.Install(ctx, c, definitions, manifests, d.write))
-	f, err := link.AwaitInstalled(ctx, c, d.write)
+	must.OK(t, install.Install(ctx, c, definitions, manifests, d.write))
+	f, err := install.AwaitInstalled(ctx, c, d.write)
 	must.OK(t, err)
 	if f.Current != 2 || f.Ready != 2 {
 		t.Errorf("expected two replicas as they are to be, found %+v", f)
 	}
-	must.OK(t, link.Install(ctx, c, definitions, manifests, d.write)) // again
+	must.OK(t, install.Install(ctx, c, definitions, manifests, d.write)) // again
 }
 
 // cutShort joins, and stops as soon as the token is there.
-func cutShort(t *testing.T, d *diary, join *link.Join) {
+func cutShort(t *testing.T, d *diary, join *install.Join) {
 	ctx := t.Context()
 	short, cut := context.WithCancel(ctx)
 	defer cut()
@@ -196,7 +196,7 @@ func cutShort(t *testing.T, d *diary, join *link.Join) {
 	if _, err := first.Run(short); err == nil || !strings.Contains(err.Error(), "run the same command again to continue") {
 		t.Errorf("found %v", err)
 	}
-	if problems, _ := planned(t, join); len(link.Severe(problems)) > 0 {
+	if problems, _ := planned(t, join); len(install.Severe(problems)) > 0 {
 		t.Errorf("it cannot go on: %v", problems)
 	}
 }
@@ -210,25 +210,25 @@ func parted(t *testing.T, d *diary, central, west *laptop.Cluster) {
 	system := central.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	_, err := system.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "coredns"}, Data: map[string]string{"Corefile": corefile}}, metav1.CreateOptions{})
 	must.OK(t, err)
-	zone, err := link.PlanDNS(link.LookDNS(ctx, central), link.ZoneOf(ctx, central))
+	zone, err := install.PlanDNS(install.LookDNS(ctx, central), install.ZoneOf(ctx, central))
 	must.OK(t, err)
-	must.OK(t, link.ChangeDNS(ctx, central, zone))
+	must.OK(t, install.ChangeDNS(ctx, central, zone))
 
-	unlink := &link.Unlink{Cluster: central, From: west, Uninstall: true, Drain: time.Second, Within: 3 * time.Minute, Progress: d.write, Now: time.Now}
-	wrong := &link.Unlink{Cluster: west, From: central, Now: time.Now}
+	unlink := &install.Unlink{Cluster: central, From: west, Uninstall: true, Drain: time.Second, Within: 3 * time.Minute, Progress: d.write, Now: time.Now}
+	wrong := &install.Unlink{Cluster: west, From: central, Now: time.Now}
 	if problems, _ := planned(t, parting{wrong}); !slices.ContainsFunc(problems, func(p *pb.Problem) bool { return p.GetCode() == "authority" }) {
 		t.Errorf("expected that the authority region stays, found %v", problems)
 	}
 	problems, steps := planned(t, parting{unlink})
-	if len(link.Severe(problems)) > 0 || len(steps) != 3 || !strings.Contains(steps[2], "the namespace federator-system with its disks, the ClusterRole federator, its binding, and the roles for users, 1 ServiceImports of federator with their Services and EndpointSlices, the status of 2 ServiceExports, routes and policies, the zone in the cluster's DNS") {
+	if len(install.Severe(problems)) > 0 || len(steps) != 3 || !strings.Contains(steps[2], "the namespace federator-system with its disks, the ClusterRole federator, its binding, and the roles for users, 1 ServiceImports of federator with their Services and EndpointSlices, the status of 2 ServiceExports, routes and policies, the zone in the cluster's DNS") {
 		t.Fatalf("found %v, %q", problems, steps)
 	}
 	must.OK(t, unlink.Run(ctx))
 	must.OK(t, unlink.Run(ctx))
-	if problems, steps := planned(t, parting{unlink}); len(link.Severe(problems)) > 0 || len(steps) > 0 {
+	if problems, steps := planned(t, parting{unlink}); len(install.Severe(problems)) > 0 || len(steps) > 0 {
 		t.Errorf("expected nothing to do, found %v, %q", problems, steps)
 	}
-	if f := link.Look(ctx, central, link.ToAsk); f.HasNamespace || len(f.Definitions) != 2 {
+	if f := install.Look(ctx, central, install.ToAsk); f.HasNamespace || len(f.Definitions) != 2 {
 		t.Errorf("expected the CRDs and nothing else, found %+v", f)
 	}
 	if found, err := system.Get(ctx, "coredns", metav1.GetOptions{}); err != nil || found.Data["Corefile"] != corefile {
@@ -273,22 +273,22 @@ func TestAnOperatorWhoMayNotHearsWhichRightIsMissing(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "viewer"}, RoleRef: rbacv1.RoleRef{APIGroup: "rbac.authorization.k8s.io", Kind: "ClusterRole", Name: "viewer"}, Subjects: []rbacv1.Subject{{Kind: "User", Name: "vera"}},
 	}, metav1.CreateOptions{})
 	must.OK(t, err)
-	var may []link.Right
+	var may []install.Right
 	for _, resource := range []string{"pods", "configmaps", "apps/statefulsets"} {
 		group, resource, found := strings.Cut(resource, "/")
 		if !found {
 			group, resource = "", group
 		}
-		may = append(may, link.Right{Verb: "get", Group: group, Resource: resource}, link.Right{Verb: "list", Group: group, Resource: resource})
+		may = append(may, install.Right{Verb: "get", Group: group, Resource: resource}, install.Right{Verb: "list", Group: group, Resource: resource})
 	}
 	must.OK(t, known(t.Context(), admin, "vera", may))
 	config := rest.CopyConfig(admin.Config)
 	config.Impersonate.UserName = "vera"
 	c, err := laptop.New(config, laptop.Access{Context: "us-west"})
 	must.OK(t, err)
-	f := link.Look(t.Context(), c, link.ToJoin)
+	f := install.Look(t.Context(), c, install.ToJoin)
 	for _, right := range []string{"create pods/exec -n federator-system", "create secrets -n federator-system"} {
-		if !slices.ContainsFunc(f.Denied, func(r link.Right) bool { return r.String() == right }) {
+		if !slices.ContainsFunc(f.Denied, func(r install.Right) bool { return r.String() == right }) {
 			t.Errorf("expected to hear of %q, found %v", right, f.Denied)
 		}
 	}
@@ -299,7 +299,7 @@ func TestAnOperatorWhoMayNotHearsWhichRightIsMissing(t *testing.T) {
 		manifests, definitions := rendered(t, deploy.Values{Region: "us-west", Replicas: 1})
 		own, err := laptop.New(admin.Config, laptop.Access{Context: "us-west"})
 		must.OK(t, err)
-		must.OK(t, link.Install(t.Context(), own, definitions, manifests, func(string) {}))
+		must.OK(t, install.Install(t.Context(), own, definitions, manifests, func(string) {}))
 		must.OK(t, controlplane.Until(t.Context(), time.Minute, "the pod of the StatefulSet to be made", func(ctx context.Context) error {
 			pods, err := own.Core.CoreV1().Pods(laptop.DefaultNamespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})
 			if err == nil && len(pods.Items) != 1 {
@@ -307,12 +307,12 @@ func TestAnOperatorWhoMayNotHearsWhichRightIsMissing(t *testing.T) {
 			}
 			return err
 		}))
-		must.OK(t, grant(t.Context(), admin, "jo", link.Needs(laptop.DefaultNamespace, link.ToJoin)))
+		must.OK(t, grant(t.Context(), admin, "jo", install.Needs(laptop.DefaultNamespace, install.ToJoin)))
 		config := rest.CopyConfig(admin.Config)
 		config.Impersonate.UserName = "jo"
 		c, err := laptop.New(config, laptop.Access{Context: "us-west"})
 		must.OK(t, err)
-		f := link.Look(t.Context(), c, link.ToJoin)
+		f := install.Look(t.Context(), c, install.ToJoin)
 		if len(f.Denied) > 0 || f.Unknown != "" || !f.Installed || f.Region != "us-west" || f.Image == "" || len(f.Pods) != 1 {
 			t.Errorf("found %+v", f)
 		}
@@ -327,7 +327,7 @@ func TestAnOperatorWhoMayNotHearsWhichRightIsMissing(t *testing.T) {
 }
 
 // grant gives a user rights in a namespace and no others, and waits until that is known.
-func grant(ctx context.Context, c *controlplane.Cluster, user string, rights []link.Right) error {
+func grant(ctx context.Context, c *controlplane.Cluster, user string, rights []install.Right) error {
 	role := &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: user, Namespace: laptop.DefaultNamespace}}
 	for _, r := range rights {
 		resource := r.Resource
@@ -351,7 +351,7 @@ func grant(ctx context.Context, c *controlplane.Cluster, user string, rights []l
 
 // known waits until an API server, which hears of roles by a watch, knows that a user has
 // rights.
-func known(ctx context.Context, c *controlplane.Cluster, user string, rights []link.Right) error {
+func known(ctx context.Context, c *controlplane.Cluster, user string, rights []install.Right) error {
 	return controlplane.Until(ctx, time.Minute, "the API server of "+c.Name+" to know what "+user+" may do", func(ctx context.Context) error {
 		for _, r := range rights {
 			answer, err := c.Clients.Core.AuthorizationV1().SubjectAccessReviews().Create(ctx, &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{

@@ -14,10 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestTheZoneGoesIntoTheClustersDNSAndOutAgain(t *testing.T) {
@@ -26,11 +26,11 @@ func TestTheZoneGoesIntoTheClustersDNSAndOutAgain(t *testing.T) {
 	ctx := t.Context()
 	c, err := laptop.Open(laptop.Access{Kubeconfig: cluster.Kubeconfig, Context: "us-west"})
 	must.OK(t, err)
-	if _, err := link.PlanDNS(link.LookDNS(ctx, c), link.DefaultZone); err == nil || !strings.Contains(err.Error(), "no ConfigMap kube-system/coredns") {
+	if _, err := install.PlanDNS(install.LookDNS(ctx, c), install.DefaultZone); err == nil || !strings.Contains(err.Error(), "no ConfigMap kube-system/coredns") {
 		t.Errorf("found %v", err)
 	}
 	manifests, definitions := rendered(t, deploy.Values{Region: "us-west", Replicas: 1})
-	must.OK(t, link.Install(ctx, c, definitions, manifests, func(string) {}))
+	must.OK(t, install.Install(ctx, c, definitions, manifests, func(string) {}))
 	t.Run("what somebody has configured outlives an installation", func(t *testing.T) { configured(t, c) })
 	t.Run("a pause outlasts an installation, until the replicas are said", func(t *testing.T) { paused(t, c) })
 	t.Run("the DNS add-ons of providers", func(t *testing.T) { dnsAddOns(t, c) })
@@ -39,27 +39,27 @@ func TestTheZoneGoesIntoTheClustersDNSAndOutAgain(t *testing.T) {
 	_, err = system.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "coredns"}, Data: map[string]string{"Corefile": text}}, metav1.CreateOptions{})
 	must.OK(t, err)
 
-	change, err := link.PlanDNS(link.LookDNS(ctx, c), link.DefaultZone)
+	change, err := install.PlanDNS(install.LookDNS(ctx, c), install.DefaultZone)
 	must.OK(t, err)
 	service, err := cluster.Clients.Core.CoreV1().Services(laptop.DefaultNamespace).Get(ctx, "federator-dns", metav1.GetOptions{})
 	must.OK(t, err)
 	if !strings.Contains(change.Diff(), "+     forward . "+service.Spec.ClusterIP+"\n") {
 		t.Errorf("found\n%s", change.Diff())
 	}
-	must.OK(t, link.ChangeDNS(ctx, c, change))
-	if err := link.ChangeDNS(ctx, c, change); err == nil || !strings.Contains(err.Error(), "changed meanwhile") {
+	must.OK(t, install.ChangeDNS(ctx, c, change))
+	if err := install.ChangeDNS(ctx, c, change); err == nil || !strings.Contains(err.Error(), "changed meanwhile") {
 		t.Errorf("a plan that is old was carried out: %v", err)
 	}
-	facts := link.LookDNS(ctx, c)
-	if again, err := link.PlanDNS(facts, link.DefaultZone); err != nil || !again.None() {
+	facts := install.LookDNS(ctx, c)
+	if again, err := install.PlanDNS(facts, install.DefaultZone); err != nil || !again.None() {
 		t.Errorf("expected nothing to do, found %v\n%s", err, again.Diff())
 	}
-	if installed, right := facts.Has(link.DefaultZone); !installed || !right {
+	if installed, right := facts.Has(install.DefaultZone); !installed || !right {
 		t.Errorf("it is not seen: %v, %v", installed, right)
 	}
-	change, err = link.PlanNoDNS(facts)
+	change, err = install.PlanNoDNS(facts)
 	must.OK(t, err)
-	must.OK(t, link.ChangeDNS(ctx, c, change))
+	must.OK(t, install.ChangeDNS(ctx, c, change))
 	if found, err := system.Get(ctx, "coredns", metav1.GetOptions{}); err != nil || found.Data["Corefile"] != text {
 		t.Errorf("found %q, %v", found.Data["Corefile"], err)
 	}
@@ -72,7 +72,7 @@ func exported(t *testing.T, cluster *controlplane.Cluster, c *laptop.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	quiet := func(string) {}
-	if _, err := link.Export(ctx, c, "z.local", "default", "nothing", quiet); err == nil || !strings.Contains(err.Error(), "has no Service default/nothing") {
+	if _, err := install.Export(ctx, c, "z.local", "default", "nothing", quiet); err == nil || !strings.Contains(err.Error(), "has no Service default/nothing") {
 		t.Errorf("found %v", err)
 	}
 	services, exports := cluster.Clients.Core.CoreV1().Services("default"), cluster.Clients.MCS.MulticlusterV1beta1().ServiceExports("default")
@@ -92,17 +92,17 @@ func exported(t *testing.T, cluster *controlplane.Cluster, c *laptop.Cluster) {
 			must.OK(t, err)
 		}
 	}
-	if r, err := link.Export(ctx, c, "z.local", "default", "good", verdict("good", metav1.ConditionTrue, "Exported")); err != nil || r.Already || r.Name != "good.default.svc.z.local" {
+	if r, err := install.Export(ctx, c, "z.local", "default", "good", verdict("good", metav1.ConditionTrue, "Exported")); err != nil || r.Already || r.Name != "good.default.svc.z.local" {
 		t.Errorf("found %+v, %v", r, err)
 	}
-	if r, err := link.Export(ctx, c, "z.local", "default", "good", quiet); err != nil || !r.Already {
+	if r, err := install.Export(ctx, c, "z.local", "default", "good", quiet); err != nil || !r.Already {
 		t.Errorf("a second time: %+v, %v", r, err)
 	}
-	if _, err := link.Export(ctx, c, "z.local", "default", "refused", verdict("refused", metav1.ConditionFalse, "ExportRefused")); err == nil || !strings.Contains(err.Error(), "rule shop (ExportRefused)") {
+	if _, err := install.Export(ctx, c, "z.local", "default", "refused", verdict("refused", metav1.ConditionFalse, "ExportRefused")); err == nil || !strings.Contains(err.Error(), "rule shop (ExportRefused)") {
 		t.Errorf("found %v", err)
 	}
 	for _, was := range []bool{true, false} {
-		if found, err := link.Unexport(ctx, c, "default", "good", quiet); err != nil || found != was {
+		if found, err := install.Unexport(ctx, c, "default", "good", quiet); err != nil || found != was {
 			t.Errorf("expected %v, found %v, %v", was, found, err)
 		}
 	}
@@ -119,10 +119,10 @@ func configured(t *testing.T, c *laptop.Cluster) {
 	d := &diary{t: t}
 	for _, image := range []string{"registry.example/federator:2", "registry.example/federator:3"} {
 		manifests, definitions := rendered(t, deploy.Values{Region: "us-west", Replicas: 1, Image: image})
-		must.OK(t, link.Install(ctx, c, definitions, manifests, d.write))
+		must.OK(t, install.Install(ctx, c, definitions, manifests, d.write))
 		now, err := maps.Get(ctx, "federator", metav1.GetOptions{})
 		must.OK(t, err)
-		if f := link.Installed(ctx, c); now.Data["agent.yaml"] != mine.Data["agent.yaml"] || now.Data["region"] != "us-west" || f.Image != image {
+		if f := install.Installed(ctx, c); now.Data["agent.yaml"] != mine.Data["agent.yaml"] || now.Data["region"] != "us-west" || f.Image != image {
 			t.Errorf("expected the configuration of before and the image %s, found %+v, %q", image, f, now.Data)
 		}
 	}
@@ -145,17 +145,17 @@ func paused(t *testing.T, c *laptop.Cluster) {
 		},
 	} {
 		must.OK(t, pause())
-		install := func(v deploy.Values, taken ...string) error {
+		apply := func(v deploy.Values, taken ...string) error {
 			v.Region, v.Image = "us-west", image
 			manifests, definitions := rendered(t, v)
-			return link.Install(ctx, c, definitions, manifests, func(string) {}, taken...)
+			return install.Install(ctx, c, definitions, manifests, func(string) {}, taken...)
 		}
-		must.OK(t, install(deploy.Values{Paused: true}))
-		if f, err := link.AwaitInstalled(ctx, c, func(string) {}); err != nil || f.Replicas != 0 || f.Image != image {
+		must.OK(t, apply(deploy.Values{Paused: true}))
+		if f, err := install.AwaitInstalled(ctx, c, func(string) {}); err != nil || f.Replicas != 0 || f.Image != image {
 			t.Errorf("expected %s and no replicas, found %+v, %v", image, f, err)
 		}
-		must.OK(t, install(deploy.Values{Replicas: 1}, link.Scale))
-		if f := link.Installed(ctx, c); f.Replicas != 1 || f.Image != image {
+		must.OK(t, apply(deploy.Values{Replicas: 1}, install.Scale))
+		if f := install.Installed(ctx, c); f.Replicas != 1 || f.Image != image {
 			t.Errorf("expected that it is started, found %+v", f)
 		}
 	}

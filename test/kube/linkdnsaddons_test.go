@@ -16,13 +16,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/kube/clusterdns"
-	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/install/clusterdns"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // dnsAddOns gives a cluster without CoreDNS the objects of one provider after another. Each takes precedence over the last.
@@ -71,36 +71,36 @@ func defineKind(t *testing.T, c *laptop.Cluster, k *clusterdns.Kind, scope strin
 func forwardsAndRestores(t *testing.T, c *laptop.Cluster, kind *clusterdns.Kind) {
 	ctx := t.Context()
 	reportsAnError := func() bool {
-		facts := link.Look(ctx, c, link.ToAsk)
-		return slices.ContainsFunc(link.Severe(link.Examine(&facts)), func(p *pb.Problem) bool { return p.GetCode() == "dns-zone" })
+		facts := install.Look(ctx, c, install.ToAsk)
+		return slices.ContainsFunc(install.Severe(install.Examine(&facts)), func(p *pb.Problem) bool { return p.GetCode() == "dns-zone" })
 	}
 	before, err := clusterdns.Read(ctx, c.Dynamic, kind)
 	must.OK(t, err)
 	if !reportsAnError() {
 		t.Errorf("%s: check does not report the missing rule", kind.Name)
 	}
-	change, err := link.PlanDNS(link.LookDNS(ctx, c), link.DefaultZone)
+	change, err := install.PlanDNS(install.LookDNS(ctx, c), install.DefaultZone)
 	must.OK(t, err)
 	if before.Exists { // an operator updates its object while the user reads the change
 		patch := []byte(`{"metadata": {"labels": {"updated": "yes"}}}`)
 		_, err := c.Dynamic.Resource(kind.Resource).Namespace(kind.Namespace).Patch(ctx, kind.Object, types.MergePatchType, patch, metav1.PatchOptions{})
 		must.OK(t, err)
 	}
-	must.OK(t, link.ChangeDNS(ctx, c, change))
-	if err := link.ChangeDNS(ctx, c, change); !errors.Is(err, clusterdns.ErrChanged) {
+	must.OK(t, install.ChangeDNS(ctx, c, change))
+	if err := install.ChangeDNS(ctx, c, change); !errors.Is(err, clusterdns.ErrChanged) {
 		t.Errorf("%s: an outdated change returned %v", kind.Name, err)
 	}
 	with, err := clusterdns.Read(ctx, c.Dynamic, kind)
 	must.OK(t, err)
-	if _, found, err := with.Servers(link.DefaultZone); !found || reportsAnError() {
+	if _, found, err := with.Servers(install.DefaultZone); !found || reportsAnError() {
 		t.Errorf("%s: the rule is not seen in %q: %v", kind.Name, with.Text, err)
 	}
-	if again, err := link.PlanDNS(link.LookDNS(ctx, c), link.DefaultZone); err != nil || !again.None() {
+	if again, err := install.PlanDNS(install.LookDNS(ctx, c), install.DefaultZone); err != nil || !again.None() {
 		t.Errorf("%s: expected no second change, found %v\n%s", kind.Name, err, again.Diff())
 	}
-	change, err = link.PlanNoDNS(link.LookDNS(ctx, c))
+	change, err = install.PlanNoDNS(install.LookDNS(ctx, c))
 	must.OK(t, err)
-	must.OK(t, link.ChangeDNS(ctx, c, change))
+	must.OK(t, install.ChangeDNS(ctx, c, change))
 	after, err := clusterdns.Read(ctx, c.Dynamic, kind)
 	must.OK(t, err)
 	if after.Text != before.Text || after.Zone != "" {

@@ -12,9 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/sidecar/podpatch"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/mesh/podpatch"
+	"github.com/federator/federator/test/support/must"
 )
 
 // servedShop has no pods of its own making: the test creates those that the Services select.

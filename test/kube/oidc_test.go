@@ -19,10 +19,10 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // loopbackCertificate writes one for 127.0.0.1 with its key, and returns the files and a free address there.

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/kube/link"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // unheard are the codes of what is in the way of a command for a moment, if a replica or
@@ -26,7 +26,7 @@ type planner interface {
 }
 
 // parting is an Unlink as a planner: what it cannot see is in the way, too.
-type parting struct{ *link.Unlink }
+type parting struct{ *install.Unlink }
 
 func (p parting) Plan(ctx context.Context) ([]*pb.Problem, []string) {
 	problems, steps, err := p.Unlink.Plan(ctx)
@@ -41,7 +41,7 @@ func planned(t *testing.T, p planner) (problems []*pb.Problem, steps []string) {
 	t.Helper()
 	must.OK(t, controlplane.Until(t.Context(), late, "a plan for which everybody was heard", func(ctx context.Context) error {
 		problems, steps = p.Plan(ctx)
-		for _, one := range link.Severe(problems) {
+		for _, one := range install.Severe(problems) {
 			if slices.Contains(unheard(), one.GetCode()) {
 				return fmt.Errorf("found %v", one)
 			}

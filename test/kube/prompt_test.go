@@ -12,8 +12,8 @@ import (
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 const (

@@ -13,10 +13,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // unusedBalancersAreDeleted changes an installation whose pods never start.
@@ -42,8 +42,8 @@ func unusedBalancersAreDeleted(t *testing.T, admin *controlplane.Cluster) {
 	} {
 		step.values.Region = admin.Name
 		manifests, _ := rendered(t, step.values)
-		must.OK(t, link.Install(ctx, c, nil, manifests, func(string) {}))
-		must.OK(t, link.Prune(ctx, c, manifests, func(line string) { t.Log(line) }))
+		must.OK(t, install.Install(ctx, c, nil, manifests, func(string) {}))
+		must.OK(t, install.Prune(ctx, c, manifests, func(line string) { t.Log(line) }))
 		list, err := services.List(ctx, metav1.ListOptions{})
 		must.OK(t, err)
 		roles, err := c.Core.RbacV1().Roles(c.Namespace).List(ctx, metav1.ListOptions{LabelSelector: laptop.Selector})

@@ -21,10 +21,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/kube/podsigner"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/kube/podsigner"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // ofSigner reports whether a rule is needed only in clusters with pod certificates.

@@ -27,12 +27,12 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 const webID = "spiffe://" + fleet.TrustDomain + "/ns/shop/sa/web"

@@ -27,12 +27,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // site is a cluster with a federator of its own region beside it, which may do there

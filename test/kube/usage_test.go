@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // usage is what an agent takes, by what the kernel says of its process.

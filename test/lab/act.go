@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/peering/pb"
 )
 
 // actor is the test while a scenario acts. What would end the test ends the scenario,

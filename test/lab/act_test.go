@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // told is a fault that only tells.

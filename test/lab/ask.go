@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // patience bounds what a scenario asks or wants done, and of which nothing is said

@@ -5,7 +5,7 @@ package lab
 import (
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func TestOnlyWhatNobodyDecidedIsAskedAgain(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/federator/federator/internal/test/smalldisk"
+	"github.com/federator/federator/test/support/smalldisk"
 )
 
 // FullDisk is that a replica's file system has no room left. Its data directory

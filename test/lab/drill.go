@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/lab/checker"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // The shape of the lab's drills, and how soon things that a drill demands have to

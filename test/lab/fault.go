@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/lab/checker"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Fault breaks something and mends it again. Both tell the world's timeline what

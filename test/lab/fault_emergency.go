@@ -4,8 +4,8 @@ import (
 	"errors"
 	"os"
 
-	"github.com/federator/federator/internal/test/smalldisk"
 	"github.com/federator/federator/test/internal/network/wan"
+	"github.com/federator/federator/test/support/smalldisk"
 )
 
 // halfBroken returns a path between two regions that loses one kind of packet, while a workload of the first fails. The regions

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Cut is that what regions send to others is lost: of each pair, what the first

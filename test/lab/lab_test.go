@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/lab"
 	"github.com/federator/federator/test/lab/wrongclock"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestMain(m *testing.M) { world.Main(m) }

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/test/lab/checker"
+	"github.com/federator/federator/test/support/await"
 )
 
 // Settle waits until the world is whole: every replica sees the truth, and check

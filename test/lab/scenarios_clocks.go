@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/lab/checker"
 	"github.com/federator/federator/test/lab/wrongclock"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Clocks is two regions of three replicas, and one of a single replica. It requires the program of package wrongclock.

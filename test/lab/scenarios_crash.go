@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/lab/checker"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // replica is a shorter name for what is spoken of most.

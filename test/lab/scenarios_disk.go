@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/lab/checker"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // diskScenarios are about disks, on a world with small ones.

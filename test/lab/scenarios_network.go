@@ -7,10 +7,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/test/lab/checker"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // pick takes one of several by the scenario's luck.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // recovered grows the spare region, leaves one survivor of it, and grows it again.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // SlowScenarios are those played on [Wide] in the release check. They wait for the clock, and are no part of the table.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/lab"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // inCI are the scenarios that CI plays: those that have found a bug in federator, and the most common fault of each

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // procedures are what an operator does during the faults of the soak, one in each round. The operator repeats a command that fails.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/lab"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // The environment variables with the duration of a soak, and with the number of its first

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // onSpare plays a scenario about the spare region. If that ends the test, what is

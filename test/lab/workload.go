@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/lab/checker"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Workload is an endpoint on a host of its own, whose health and life are the

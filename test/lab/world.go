@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/smalldisk"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/lab/checker"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/smalldisk"
 )
 
 // Options say which world to make.

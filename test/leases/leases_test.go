@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/machine/lease"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/machines"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/machine/lease"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/machines"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestMachinesComeAndGo(t *testing.T) {

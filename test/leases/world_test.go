@@ -13,13 +13,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/machines"
-	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/machines"
+	"github.com/federator/federator/test/support/parallel"
 )
 
 const checkout = "shop/checkout"

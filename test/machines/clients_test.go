@@ -12,12 +12,12 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // callWithin limits one call, so that a client which dials a removed endpoint is soon asked again.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestAMachineThatDiesLeavesDNSWithinFiveSeconds(t *testing.T) {

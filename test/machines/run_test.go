@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 const loopback = "127.0.0.0/8"

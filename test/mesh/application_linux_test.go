@@ -25,11 +25,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/minimalenvoy"
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // chain has the services of the application. Each calls the next, and has an identity of its own name.

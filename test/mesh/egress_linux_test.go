@@ -16,12 +16,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // No firewall stands between the callers and the partner in these tests, so a call that fell back would arrive.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/transparency"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestTransparencyThroughAnEgressGateway(t *testing.T) {

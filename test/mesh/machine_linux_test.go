@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // tables returns the machine's tables of "run --mesh".

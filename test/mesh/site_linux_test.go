@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/parallel"
 )
 
 // outsideName is the one name that the machines' name server knows.

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/cgroup"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/transparency"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestTransparency(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/await"
 )
 
 // failing has the services that [causeFailures] exports. Its argument is the port of their server.

@@ -26,8 +26,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/xds"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/must"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // noRoutesBetweenWorkloads checks the world itself. The other scenarios prove nothing without it.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // cpuTime returns the nanoseconds for which both Envoys have run. That includes the capture rules for the packets that they send.

@@ -17,14 +17,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const (

@@ -20,16 +20,16 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/machines"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/machines"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // replicaCPU is the limit of the overloaded replica, in millicores.

@@ -26,12 +26,12 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/ir"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/xds/ir"
 )
 
 // Each sidecar calls all services of one group. Ten sidecars share an identity.

@@ -13,12 +13,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestMain(m *testing.M) { world.Main(m) }

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/xds/ir"
 )
 
 const (

@@ -20,11 +20,11 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	"github.com/federator/federator/xds/ir"
 )
 
 // sidecar is a simulated Envoy.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 const (

@@ -1,7 +1,7 @@
 // Package performance measures real agents for docs/performance.md. Run it with "make bench-report".
 //
 // The package adds large services files, fine-grained polling, and readings of CPU time and memory
-// to internal/test/fleet. It needs Linux. Package result records the measurements.
+// to test/support/fleet. It needs Linux. Package result records the measurements.
 //
 // To run one measurement with profiles of the agent:
 //

@@ -16,13 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/peering/rpc"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // importShape describes generated clusters that each export the same number of services.

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/machines"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/machines"
 )
 
 // machinesPerService divides the machines among services.

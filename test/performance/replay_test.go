@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/performance/result"
 )
 

@@ -14,7 +14,7 @@ var (
 
 // The manual has every metric of the program and no other: go test ./docs sees to it.
 func TestMetricsStay(t *testing.T) {
-	manual, err := os.ReadFile(root + "/docs/alerts.md")
+	manual, err := os.ReadFile("../../docs/alerts.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	_ "github.com/federator/federator/peering/pb"
+	_ "github.com/federator/federator/internal/api/pb"
 )
 
 func TestCallsAndTheirFieldsStay(t *testing.T) {

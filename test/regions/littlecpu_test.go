@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/cgroup"
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/performance"
+	"github.com/federator/federator/test/support/suite"
 )
 
 var millicores = flag.Int("millicores", 0, "the CPU limit of each replica in TestTenRegionsWithLittleCPU; 0 means what it uses at rest")

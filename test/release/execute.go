@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // machine runs steps.

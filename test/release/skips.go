@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // intendedSkips are the reasons for which a test may skip on a machine that has everything. Any other reason fails the step.

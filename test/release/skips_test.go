@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const onePass = "=== RUN   TestA\n--- PASS: TestA (0.00s)\n"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // step is a part of the release check that ends within its limit. It has either a command or suites.
@@ -32,7 +32,7 @@ type step struct {
 }
 
 // previousRelease is the commit of the latest release in CHANGELOG.md.
-const previousRelease = "c8acdc27"
+const previousRelease = "878fb5a2"
 
 const (
 	// stepLimit ends a step that takes too long. Split such a step.
@@ -170,9 +170,9 @@ func steps() []step {
 		replacement  = "^TestRegionOutlives"
 		timeLimits   = "^TestLimitsAndKeysSurvive" // replicas must answer within 200 ms, which the other tests' load prevents
 		raceTest     = "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v -timeout 90m "
-		simulations  = "./federation/gossip/verdict ./federation/internal/ca/rotation ./internal/rollout"
-		fullPackages = "./cmd/federator ./internal/spiffe/upstreamca"
-		properties   = "./federation/drill ./internal/drillrun/calljudge ./internal/rollout/errorfailover ./internal/convert/istio"
+		simulations  = "./federation/gossip/verdict ./federation/ca/rotation ./failover/rollout"
+		fullPackages = "./cmd/federator ./identity/upstreamca"
+		properties   = "./failover/drill ./failover/drillrun/calljudge ./failover/rollout/errorfailover ./convert/istio"
 	)
 	regressions := func(subject, only string) step {
 		command := "make bench-report AGAINST=" + previousRelease + " ONLY=" + only
@@ -181,9 +181,9 @@ func steps() []step {
 	return []step{
 		{name: "full-packages", suites: fullPackages, needs: packages},
 		{name: "properties", suites: properties, computes: true},
-		{name: "predictions", suites: "./internal/whatif ./internal/drillrun", computes: true},
+		{name: "predictions", suites: "./failover/whatif ./failover/drillrun", computes: true},
 		{name: "properties-new-seed", command: "make properties", computes: true},
-		{name: "emergencies", suites: "./federation", computes: true, run: "^Test(Emergencies|Deletions)"},
+		{name: "emergencies", suites: "./replica", computes: true, run: "^Test(Emergencies|Deletions)"},
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
 		{name: "identities", suites: "identities", needs: slices.Concat(network, []string{"openssl", "softhsm2-util"})},
 		{name: "machines", suites: "machines", waits: true, needs: network},
@@ -209,7 +209,7 @@ func steps() []step {
 		{name: "clusters-oldest", command: "make tools e2e SUITE=clusters FEDERATOR_KUBERNETES=oldest", needs: nodes},
 		{name: "kube-oldest", command: "make e2e SUITE=kube RUN=WhatTheAPIServerSays|TwoEmptyClusters FEDERATOR_KUBERNETES=oldest", needs: nodes},
 		{name: "kube", suites: "kube", needs: nodes},
-		{name: "kube-packages", suites: "./federation ./kube/imports", run: "RealAPIServer", needs: nodes},
+		{name: "kube-packages", suites: "./replica ./kube/imports", run: "RealAPIServer", needs: nodes},
 		{name: "controlplane", suites: "controlplane", needs: nodes},
 		{name: "kind", command: "go run ./test/kind"}, // the caller installs Docker and kind
 
@@ -227,9 +227,9 @@ func steps() []step {
 		{name: "sidecars", suites: "sidecars", needs: network},
 		{name: "incidents", suites: "incidents", needs: slices.Concat(network, []string{"prometheus"})},
 		// CI runs the package tests under the race detector, which leaves some out and shortens others. As there, the many
-		// replicas in the process of ./federation need a whole CPU to keep their leaders.
+		// replicas in the process of ./replica need a whole CPU to keep their leaders.
 		{name: "test", command: "make tools test SUITES=long,simulations", needs: packages},
-		{name: "race-federation", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=long go test -race -v -timeout 30m ./federation", needs: []string{"gcc"}},
+		{name: "race-federation", command: "env CGO_ENABLED=1 FEDERATOR_SUITES=long go test -race -v -timeout 30m ./replica", needs: []string{"gcc"}},
 
 		{name: "race-simulations", command: raceTest + simulations, computes: true, needs: []string{"gcc"}},
 		{name: "race-integration", suites: "xds traffic e2e ingress sidecars", race: true, needs: slices.Concat(ingress, []string{"gcc"})},

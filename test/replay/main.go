@@ -88,7 +88,7 @@ func build(ctx context.Context, dir string) (string, error) {
 	}
 	fmt.Println("Compiling with the patched runtime. The first time, this compiles every dependency again.")
 	binary := filepath.Join(dir, "federation.test")
-	compile := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-tags=replay", "-overlay", overlay, "-o", binary, "./federation")
+	compile := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-tags=replay", "-overlay", overlay, "-o", binary, "./replica")
 	compile.Stderr = os.Stderr
 	if err := compile.Run(); err != nil {
 		return "", fmt.Errorf("compiling with the overlay: %w", err)

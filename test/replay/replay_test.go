@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestWriteOverlayRefusesAnotherRuntime(t *testing.T) {

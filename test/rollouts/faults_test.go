@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/must"
 )
 
 const stable, next = "checkout", "checkout-v2"

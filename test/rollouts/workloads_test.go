@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 	_ "google.golang.org/grpc/xds" // for the scheme xds
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/must"
 )
 
 // clientRole is the client of the region that its argument names.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // exchange is one request over mutual TLS. A preamble goes before it in the clear, and is answered by a byte.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/sandbox"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/sandbox"
 )
 
 type prometheus struct {

@@ -25,12 +25,12 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // serve starts the Workload API. This process is shop/checkout, and every one of its user shop/frontend.

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/mesh/localcatalog"
 )
 
 func (p *pod) port(number uint16) netip.AddrPort { return netip.AddrPortFrom(p.IP(), number) }

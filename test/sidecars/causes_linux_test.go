@@ -12,11 +12,11 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/xds/ir"
 )
 
 func TestSidecarsSayWhyCallsFailOrAreRefused(t *testing.T) {

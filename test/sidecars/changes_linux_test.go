@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/mesh/localcatalog"
 )
 
 func TestChangesFailNoRequest(t *testing.T) {

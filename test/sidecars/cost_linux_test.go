@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/access"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/test/internal/minimalenvoy"
 	"github.com/federator/federator/test/performance/result"
 )

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/mesh/localcatalog"
 	"github.com/federator/federator/test/internal/load"
 )
 

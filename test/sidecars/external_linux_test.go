@@ -26,13 +26,13 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/egress/external"
-	"github.com/federator/federator/internal/sidecar/localcatalog"
-	"github.com/federator/federator/internal/telemetry/lrs"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/kinds/egress/external"
+	"github.com/federator/federator/mesh/localcatalog"
+	"github.com/federator/federator/telemetry/lrs"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // internet has the real server of some names, and a bystander that no name leads to.

@@ -23,15 +23,15 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/sidecar/localcatalog"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/ir"
-	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/mesh/localcatalog"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	"github.com/federator/federator/xds/ir"
+	"github.com/federator/federator/xds/translate"
 )
 
 var (

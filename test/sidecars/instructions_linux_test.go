@@ -7,12 +7,12 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/test/performance/callgrind"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/must"
 )
 
 // The paths and their baselines are those of [TestPerformanceSidecarRequests].

@@ -16,11 +16,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/test/internal/transparency"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // downloads are endless responses that their client does not read.

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/eastwest/eastwestxds"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/sidecar/localcatalog"
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/mesh/eastwest/eastwestxds"
+	"github.com/federator/federator/mesh/localcatalog"
 	"github.com/federator/federator/test/internal/network/wan"
 )
 

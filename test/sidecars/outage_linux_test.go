@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // outsideIn starts a server that is no pod.

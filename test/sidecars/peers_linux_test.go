@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/sidecar/localcatalog"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/mesh/localcatalog"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 func (p *pod) serveGRPC(port uint16, options ...grpc.ServerOption) {

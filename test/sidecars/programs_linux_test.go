@@ -17,10 +17,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // serveHTTP answers every request with the pod's name.

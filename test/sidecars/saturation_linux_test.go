@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/federator/federator/internal/telemetry/lrs"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/telemetry/lrs"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestASidecarReportsWhatItHasInProgress(t *testing.T) {

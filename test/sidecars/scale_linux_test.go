@@ -22,14 +22,14 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/sidecar/localcatalog"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/ir"
-	"github.com/federator/federator/internal/xds/translate"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/mesh/localcatalog"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	"github.com/federator/federator/xds/ir"
+	"github.com/federator/federator/xds/translate"
 )
 
 // simulatedSidecar speaks delta xDS as Envoy does: it acknowledges every response, and subscribes to the endpoints of

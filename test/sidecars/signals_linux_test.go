@@ -12,10 +12,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/internal/api/tappb"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/telemetry/tap"
+	"github.com/federator/federator/telemetry/tap"
 )
 
 func TestASidecarReportsEachRequestAndConnectionOnce(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/xds/ir"
 )
 
 // withoutSignals makes a sidecar neither record nor send golden signals, and gather its statistics only on demand.

@@ -7,11 +7,11 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/transparency"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func TestTransparency(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // spellings returns other ways to write a path of two segments.

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // resolutionPolicyYAML returns the policy of a service. fields are more fields of its spec, in flow style.

@@ -21,10 +21,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/inprocess"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/xds/inprocess"
 )
 
 // defaultPath is the path of a request that names none. It is also a valid gRPC method.

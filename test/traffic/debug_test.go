@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // readBundle returns the files of a support bundle. Profiles are compressed, and are unpacked too.

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/test/support/envoy"
 )
 
 // envoyProxy is a running Envoy.

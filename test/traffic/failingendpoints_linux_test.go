@@ -14,9 +14,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestClientsJudgeFailingEndpoints(t *testing.T) {

@@ -20,16 +20,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // This file has the table of the ways in which a version can fail. In each row the stable version runs in west and
 // in east, and the canary in west. A rollout gives the canary a quarter of the requests of one client in west.
 // The version that fails does so in west only, and has no health check, so no replica knows of it.
-// internal/rollout/DESIGN.md prints the same table.
+// failover/rollout/DESIGN.md prints the same table.
 
 // The names of the servers.
 const localStable, remoteStable, canaryServer = "stable", "stable in east", "canary"
@@ -316,7 +316,7 @@ func (s *failingVersionScenario) sendSteadily() {
 }
 
 func TestTheManualHasTheTableOfFailingVersions(t *testing.T) {
-	manual, err := os.ReadFile("../../internal/rollout/DESIGN.md")
+	manual, err := os.ReadFile("../../failover/rollout/DESIGN.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -326,7 +326,7 @@ func TestTheManualHasTheTableOfFailingVersions(t *testing.T) {
 			line += fmt.Sprintf(" %g %% |", 100*row.traffic[server])
 		}
 		if line += " " + row.rollout + " |"; !strings.Contains(string(manual), line) {
-			t.Errorf("internal/rollout/DESIGN.md lacks the line\n%s", line)
+			t.Errorf("failover/rollout/DESIGN.md lacks the line\n%s", line)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // TestTimeOfFailoverOnErrorsWithZones has three zones in west, and one grpc-go client in the first.

@@ -13,9 +13,9 @@ import (
 
 	"google.golang.org/grpc/grpclog"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/parallel"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/parallel"
 )
 
 // regions are in the order in which the clients of west fail over.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/await"
 )
 
 // everyProtocol returns clients of a service that speak HTTP/1.1, HTTP/2 and gRPC to Envoy.

@@ -11,9 +11,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
+	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
 )
 
 // In these tests an ingress gateway is the only caller, so every decision rests on its load reports.

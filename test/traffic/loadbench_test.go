@@ -23,10 +23,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 const benchIdentities, benchServices, benchRequestsPerReport = 20, 30, 30

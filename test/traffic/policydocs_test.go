@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/manual"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/manual"
 )
 
 // The cases have the names of the policies in the manual.

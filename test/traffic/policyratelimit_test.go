@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // allowed returns how many of ten requests are served. The others must be refused by a rate limit.

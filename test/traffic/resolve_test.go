@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestResolveAgreesWithEnvoy(t *testing.T) {

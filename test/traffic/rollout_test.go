@@ -15,10 +15,10 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // rolloutScenario has the services shop and shop-v2 in every region. A grpc-go client in every

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // startBlueGreen switches a grpc-go client in west to v2, in a step that cannot pass. It returns the new version.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // routeExamples returns the YAML examples of docs/routes.md, moved to the scenario's namespace.

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/ir"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/suite"
+	"github.com/federator/federator/xds/ir"
 )
 
 func TestTopShowsHowFullACircuitBreakerIs(t *testing.T) {

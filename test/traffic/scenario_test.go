@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // patience is how long a test waits for any condition on a busy machine.

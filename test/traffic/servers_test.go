@@ -26,9 +26,9 @@ import (
 	grpcxds "google.golang.org/grpc/xds"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/inprocess"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/xds/inprocess"
 )
 
 const healthPath = "/healthz"

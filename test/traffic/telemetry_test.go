@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/tracingexample"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // telemetryYAML returns a TelemetryPolicy for a service, or for the namespace if the name is "all".

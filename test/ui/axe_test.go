@@ -11,8 +11,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/federator/federator/internal/test/installed"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/installed"
+	"github.com/federator/federator/test/support/must"
 )
 
 var themes = []string{"light", "dark"}

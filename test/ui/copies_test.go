@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/internal/ui"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/replica/ui"
 )
 
 // realRegions is the number of regions that run. Forty agents would starve a small machine, so the other regions are

@@ -13,7 +13,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 var screenshots = flag.String("screenshots", "", "the `directory` to which TestEveryViewAtEverySize writes screenshots")

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // root is the module's folder, as seen from this package.
@@ -95,7 +95,7 @@ func protocolOf(t *testing.T, tree string) int {
 const (
 	envelopeFile = "federation/state/envelope.go"
 	registryFile = "federation/state/registry.go"
-	objectsFile  = "internal/kinds/objectapi/objects.go"
+	objectsFile  = "federation/objectapi/objects.go"
 )
 
 // edit replaces one text of a source file; it has to be there exactly once.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // ingressObjects must not be stored beside an old replica, which would ignore or misread each of them.

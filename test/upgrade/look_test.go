@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func contains(text string, words ...string) error {

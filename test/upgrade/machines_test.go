@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/machines"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/machines"
 )
 
 // machines checks that registration waits for the last replica of its own region only, that a region of the

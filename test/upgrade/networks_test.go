@@ -3,7 +3,7 @@
 package upgrade
 
 import (
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // joinNetwork runs the current build's join for a new region in the network gcp. via must run that build.

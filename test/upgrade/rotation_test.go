@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // rotation takes a federation over that the old build founded, while one region still runs that.

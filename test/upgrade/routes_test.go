@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 const route = `apiVersion: gateway.networking.k8s.io/v1

@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	harness "github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // The west has a replica of this build, and the east one of the latest release. Each has a sidecar of either build, which

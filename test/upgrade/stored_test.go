@@ -5,9 +5,9 @@ package upgrade
 import (
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/machines"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/machines"
 )
 
 // keepsObjectsAndMachines stores the objects of an ingress gateway and registers a machine with the old build. It checks

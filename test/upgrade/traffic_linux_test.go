@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/test/internal/load"
 	harness "github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const shopPort = 8080

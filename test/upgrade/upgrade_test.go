@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // TestUpgrades plays every story that applies to a released commit.

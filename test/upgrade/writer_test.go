@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // writeEvery is the pause between two writes of a writer.

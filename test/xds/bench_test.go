@@ -21,10 +21,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/testcatalog"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/testcatalog"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 const benchServices, benchEndpoints = 10_000, 10

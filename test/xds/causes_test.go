@@ -19,14 +19,14 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/internal/api/tappb"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/telemetry/tap"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/telemetry/tap"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
 func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {

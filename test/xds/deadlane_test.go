@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
 // exportBehindLanes exports shop/checkout from another network. Its two endpoints have the lanes

@@ -17,15 +17,15 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/test/await"
-	testenvoy "github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/test/support/await"
+	testenvoy "github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
 // runEnvoy starts Envoy with the documented flags, and returns when it listens at an address.

@@ -15,12 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 var upgradeFrom = flag.String("upgrade-from", "", "the `program` from which TestThreeRegions upgrades")

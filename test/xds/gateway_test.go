@@ -20,13 +20,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/tunnel"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/xds/summary"
-	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/tunnel"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	"github.com/federator/federator/xds/summary"
+	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
 // gatewayPair is a gateway in each of two networks, and a service in east with a lane in west.
@@ -103,7 +103,7 @@ func (p *gatewayPair) identity(t *testing.T) {
 }
 
 // closing sends more than the socket buffers hold. The download fits into the window of a tunnel, as
-// internal/xds/DESIGN.md requires of a server that closes first.
+// xds/DESIGN.md requires of a server that closes first.
 func (p *gatewayPair) closing(t *testing.T) {
 	const size = 30 << 20
 	sent := make(chan struct{})

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/dataplane/tunnel"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/suite"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/dataplane/tunnel"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // The remote gateway announces a sidecar's handshake only if the tunnel's request says that the caller has spoken.

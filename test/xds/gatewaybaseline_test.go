@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	testenvoy "github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/test/performance"
+	testenvoy "github.com/federator/federator/test/support/envoy"
 )
 
 // minimalProxy is a hand-written bootstrap that forwards TCP. It is a format for the listener's address, port and transport

@@ -12,12 +12,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	testenvoy "github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/test/performance"
 	"github.com/federator/federator/test/performance/result"
+	testenvoy "github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/must"
 )
 
 const gatewayTable = "gateways"

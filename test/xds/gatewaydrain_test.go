@@ -12,12 +12,12 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/dataplane/tunnel"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/tunnel"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // tunnelsThrough opens some connections, all of which must work, and returns an error unless the

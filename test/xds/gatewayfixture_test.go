@@ -18,15 +18,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/dataplane/acceptqueue"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/dataplane/tunnel"
-	"github.com/federator/federator/internal/eastwest/eastwestxds"
-	"github.com/federator/federator/internal/test/await"
-	testenvoy "github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/acceptqueue"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/tunnel"
+	"github.com/federator/federator/mesh/eastwest/eastwestxds"
+	"github.com/federator/federator/test/support/await"
+	testenvoy "github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 const gatewayAccount = "federator-system/" + catalog.GatewayAccount

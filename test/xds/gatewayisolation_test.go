@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/must"
 )
 
 // congestedLink passes connections to a gateway. It stops reading each connection on which it has

@@ -27,13 +27,13 @@ import (
 	"google.golang.org/grpc/peer"
 	grpcxds "google.golang.org/grpc/xds"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/parallel"
-	"github.com/federator/federator/internal/test/xdsserver"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/inprocess"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/parallel"
+	"github.com/federator/federator/test/support/xdsserver"
+	"github.com/federator/federator/xds/inprocess"
 )
 
 // patience is how long a test waits for any condition on a busy machine.

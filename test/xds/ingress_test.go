@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/test/ingresstest"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 const ingressObjects = `

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/federator/federator/internal/test/installed"
+	"github.com/federator/federator/test/support/installed"
 )
 
 // grpcLibraries installs the gRPC libraries of Java, Python and Node in the user's cache, and returns their directory.

@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/access"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 func TestLanguagesFollowRoutes(t *testing.T) {

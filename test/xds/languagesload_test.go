@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/federator/federator/internal/telemetry/lrs"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/telemetry/lrs"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // Java and Node report through the relay.

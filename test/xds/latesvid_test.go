@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	testenvoy "github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	testenvoy "github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
 func TestAnEnvoyThatStartsBeforeItsCertificateConnects(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Behind NAT, the workloads and gateways of a network do not reach the public peer address of its replicas.

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/xds/inprocess"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/xds/inprocess"
 )
 
 // The programs of an [outage]. Their bootstraps are printed while all replicas run.

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
 // failingService is shop/checkout behind an Envoy. The first segment of a path selects a rule of its

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	"github.com/federator/federator/internal/wiring/xds"
-	xdsgrpc "github.com/federator/federator/internal/xds/translate/grpc"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/replica/xds"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	xdsgrpc "github.com/federator/federator/xds/translate/grpc"
 )
 
 // appearAt makes a replica reachable at another address, as if it had started there.

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 func weighted(service string, weight uint32) traffic.Backend {

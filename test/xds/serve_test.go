@@ -18,13 +18,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/xdsserver"
-	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/source/probe"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/xdsserver"
+	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
 // echoProgram is a TCP server without TLS. It sends a greeting first, as MySQL and SMTP do,

@@ -18,13 +18,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
-	xdsenvoy "github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
+	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
-// The headings under "Envoy settings" in internal/xds/DESIGN.md.
+// The headings under "Envoy settings" in xds/DESIGN.md.
 const (
 	endpointSettings = "Connections to endpoints"
 	httpSettings     = "The HTTP port"
@@ -120,7 +120,7 @@ func children(m protoreflect.Message, f protoreflect.FieldDescriptor) (out []pro
 
 // documentedSettings reads the tables of the manual: heading, then setting, then value.
 func documentedSettings(t *testing.T) map[string]map[string]string {
-	page, err := os.ReadFile("../../internal/xds/DESIGN.md")
+	page, err := os.ReadFile("../../xds/DESIGN.md")
 	must.OK(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Envoy settings\n")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -89,7 +89,7 @@ func TestTheImage(t *testing.T) {
 		t.Skip("builds federator; run without -short")
 	}
 	b := builder{source: "../..", arches: []string{"amd64", "arm64"}}
-	// Compiling as make image does takes minutes. This module cannot import internal/test/suite.
+	// Compiling as make image does takes minutes. This module cannot import test/support/suite.
 	if !strings.Contains(os.Getenv("FEDERATOR_SUITES"), "full") {
 		if err := b.usePrebuilt(programUnderTest(t, b.source)); err != nil {
 			t.Fatal(err)
@@ -98,7 +98,7 @@ func TestTheImage(t *testing.T) {
 	checkImage(t, b, 30)
 }
 
-// programUnderTest returns the federator that the other suites test. Like internal/test/fleet it uses go run, which
+// programUnderTest returns the federator that the other suites test. Like test/support/fleet it uses go run, which
 // caches the linked program.
 func programUnderTest(t *testing.T, source string) string {
 	if prebuilt := os.Getenv("FEDERATOR_BINARY"); prebuilt != "" {

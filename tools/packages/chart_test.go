@@ -9,7 +9,7 @@ import (
 )
 
 func TestHelmRendersThePackedChart(t *testing.T) {
-	// This module cannot import internal/test/installed.
+	// This module cannot import test/support/installed.
 	cache := cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache"))
 	installed, _ := filepath.Glob(filepath.Join(cache, "federator", "helm-*", "bin", "helm"))
 	if len(installed) == 0 {

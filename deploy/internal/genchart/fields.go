@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/mesh/inject"
 )
 
 // object is a Kubernetes object decoded from JSON.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/mesh/inject"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/kinds/egress/gateway"
+	"github.com/federator/federator/mesh/inject"
 )
 
 // A feature is an optional part of the manifests, with the template condition that enables it.

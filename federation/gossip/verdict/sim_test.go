@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/gossip/verdict"
-	"github.com/federator/federator/internal/test/suite"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // In the simulation, region A observes regions B and C. Each has three replicas. Every replica of A sends five heartbeats per

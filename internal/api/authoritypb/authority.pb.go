@@ -7,7 +7,7 @@
 package authoritypb
 
 import (
-	pb "github.com/federator/federator/peering/pb"
+	pb "github.com/federator/federator/internal/api/pb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"

@@ -8,7 +8,7 @@ package evacuationpb
 
 import (
 	context "context"
-	pb "github.com/federator/federator/peering/pb"
+	pb "github.com/federator/federator/internal/api/pb"
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"

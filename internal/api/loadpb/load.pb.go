@@ -1983,14 +1983,14 @@ func (x *GoldenBatch) GetRouteRows() []*GoldenRow {
 	return nil
 }
 
-// GoldenRow is a row of package internal/signals.
+// GoldenRow is a row of package signals.
 type GoldenRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its client_kind is empty or "grpc". With an empty key, the connections are the number that Envoys have dropped.
 	Key        *Key   `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Protocol   string `protobuf:"bytes,2,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	Encryption string `protobuf:"bytes,3,opt,name=encryption,proto3" json:"encryption,omitempty"`
-	// In the packed form of package internal/signals.
+	// In the packed form of package signals.
 	Counts        []byte `protobuf:"bytes,4,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

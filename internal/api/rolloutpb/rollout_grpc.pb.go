@@ -31,7 +31,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Rollouts starts, steers and reads rollouts. It is served wherever the Operator service is.
-// Specs, plans and statuses are JSON, with the types of package internal/policy/canary.
+// Specs, plans and statuses are JSON, with the types of package catalog/policy/canary.
 type RolloutsClient interface {
 	// Plan says what Start would do, and changes nothing.
 	Plan(ctx context.Context, in *StartRequest, opts ...grpc.CallOption) (*StartResponse, error)
@@ -108,7 +108,7 @@ func (c *rolloutsClient) Command(ctx context.Context, in *CommandRequest, opts .
 // for forward compatibility.
 //
 // Rollouts starts, steers and reads rollouts. It is served wherever the Operator service is.
-// Specs, plans and statuses are JSON, with the types of package internal/policy/canary.
+// Specs, plans and statuses are JSON, with the types of package catalog/policy/canary.
 type RolloutsServer interface {
 	// Plan says what Start would do, and changes nothing.
 	Plan(context.Context, *StartRequest) (*StartResponse, error)

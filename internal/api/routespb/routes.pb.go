@@ -7,7 +7,7 @@
 package routespb
 
 import (
-	pb "github.com/federator/federator/peering/pb"
+	pb "github.com/federator/federator/internal/api/pb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	structpb "google.golang.org/protobuf/types/known/structpb"

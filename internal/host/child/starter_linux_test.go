@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/leaks"
 )
 
 // TestMain also stands in for the program that a starter starts.

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -3,7 +3,7 @@ package v1alpha1
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/internal/policy/canary"
+	"github.com/federator/federator/catalog/policy/canary"
 )
 
 // Drill takes traffic of one service of its namespace away from a region, a zone or a

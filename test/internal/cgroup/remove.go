@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 // RemoveTree kills the processes of a cgroup and of those below it, and removes the cgroups. The cgroup need not exist.

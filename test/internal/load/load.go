@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 // patience bounds every wait.

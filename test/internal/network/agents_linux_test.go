@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/cpuwait"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 const service = "shop/checkout"

@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/test/priority"
 	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/priority"
 )
 
 func TestTheWANGoesBeforeItsHostsAndTheyAsEverybodyElse(t *testing.T) {

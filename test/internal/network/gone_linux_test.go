@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // crashArgument makes the test program build a lab, print what is in it, and wait

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/federator/federator/internal/test/priority"
+	"github.com/federator/federator/test/support/priority"
 )
 
 // Host is a machine of a region: a network namespace with one address. Its

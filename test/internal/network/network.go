@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/federator/federator/internal/test/priority"
 	"github.com/federator/federator/test/internal/network/wan"
+	"github.com/federator/federator/test/support/priority"
 )
 
 // ErrUnavailable is in the error of [New] where there can be no lab.

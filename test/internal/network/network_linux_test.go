@@ -18,12 +18,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestMain(m *testing.M) {

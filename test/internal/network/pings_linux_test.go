@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // echo answers every packet that comes to port 7 of a host with itself.

@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 // The names of links; each namespace has its own, so that they never collide.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 // ofHost puts a command into a process group of its own and has it killed when

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 // reapArgument tells the test binary that it is the child of [Files]. The directory to remove follows.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/test/internal/reap"
+	"github.com/federator/federator/test/support/await"
 )
 
 // dieArgument has the test binary make temporary files and crash.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // client opens the connections of a case.

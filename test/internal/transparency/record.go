@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // observations holds a value for each aspect of an exchange, such as "response 1 status".

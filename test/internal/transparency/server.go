@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/xdsserver"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // server is the server of a case. Until the case starts, it answers every request with [readyStatus].

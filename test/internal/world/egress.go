@@ -3,8 +3,8 @@ package world
 import (
 	"fmt"
 
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/test/envoy"
+	"github.com/federator/federator/kinds/egress/gateway"
+	"github.com/federator/federator/test/support/envoy"
 )
 
 // EgressGateway starts an Envoy of the default service of egress gateways under "federator run", and waits until it is

@@ -6,8 +6,8 @@ import (
 	"path"
 	"path/filepath"
 
-	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/support/envoy"
 )
 
 // GatewayIdentity is that of east-west gateways.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/load"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // callTimeout limits a call of [Machine.Get] or [Program.Get].

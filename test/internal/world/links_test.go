@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/network/wan"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 func accept(l net.Listener, serve func(io.ReadWriter)) {

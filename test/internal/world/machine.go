@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/installed"
-	"github.com/federator/federator/internal/test/sandbox"
 	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/installed"
+	"github.com/federator/federator/test/support/sandbox"
 )
 
 // Machine is a machine of a region. Several values can stand for the same machine, each with its own Setup and limits.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/signals"
 	"github.com/federator/federator/test/internal/reap"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/signals"
 )
 
 // Role is a program that the test binary can be instead of running its tests. See [Self].

@@ -3,7 +3,7 @@ package world
 import (
 	"os"
 
-	"github.com/federator/federator/internal/test/nameserver"
+	"github.com/federator/federator/test/support/nameserver"
 )
 
 // Outside is a machine that does not belong to the federation.

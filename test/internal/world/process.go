@@ -9,9 +9,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/await"
+	"github.com/federator/federator/test/support/await"
 )
 
 // Process is a command that runs on a machine until the test ends. A test can kill it and start it again.

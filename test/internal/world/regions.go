@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Region describes one region of a federation.

@@ -6,8 +6,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/federator/federator/internal/test/envoy"
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/envoy"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Workload is an identity on a machine, with a token for "federator run". A machine can have several.

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/internal/load"
 	"github.com/federator/federator/test/internal/network"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // World is the machines and the federation of one test.

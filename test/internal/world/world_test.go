@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/parallel"
 )
 
 func TestMain(m *testing.M) {

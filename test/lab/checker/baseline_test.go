@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // well answers check with one problem and status with none.

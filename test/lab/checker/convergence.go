@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 )
 
 // Convergence checks that after a fault has healed all replicas come to see what

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 )
 
 // LinearizabilityOptions say what to write and read, and how fast. Zero numbers

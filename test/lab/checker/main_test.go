@@ -6,9 +6,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/parallel"
 	"github.com/federator/federator/test/internal/world"
+	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/parallel"
 )
 
 func TestMain(m *testing.M) {

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/cpuwait"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 )
 

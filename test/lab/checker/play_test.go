@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/lab/checker"
 	"github.com/federator/federator/test/lab/mutant"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // root is the module's.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 )
 
 // Finding is a problem that check lists.

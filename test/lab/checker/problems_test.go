@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 func TestCheckMustNameWhatIsExpectedAndNothingNewAfterwards(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Mutant is a deliberate mistake.

@@ -22,7 +22,7 @@ func SkipsWrites() Mutant {
 // AnswersFromMemory answers consistent reads with what the replica happens to know.
 func AnswersFromMemory() Mutant {
 	return Mutant{
-		Name: "answers-from-memory", File: "internal/kinds/objectapi/objects.go",
+		Name: "answers-from-memory", File: "federation/objectapi/objects.go",
 		Old: "\tif err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, apierror.Refused(err)\n\t}\n\tvar agreed",
 		New: "\tif MUTATED {\n\t} else if err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, apierror.Refused(err)\n\t}\n\tvar agreed",
 		Why: "a read that asked to be consistent is answered without asking the leader, so that a follower that lags returns what was overwritten",
@@ -53,7 +53,7 @@ func KeepsDeleted() Mutant {
 // KeepsDeletedInSnapshots keeps what a complete snapshot of a region leaves out.
 func KeepsDeletedInSnapshots() Mutant {
 	return Mutant{
-		Name: "keeps-deleted-in-snapshots", File: "federation/catalog/reset.go",
+		Name: "keeps-deleted-in-snapshots", File: "catalog/reset.go",
 		Old: "\tc.records.regions[s.Region] = next\n\tfor i := range s.Records {",
 		New: "\tc.records.regions[s.Region] = next\n\tif MUTATED && old != nil {\n\t\thas := map[RecordKey]bool{}\n\t\tfor i := range s.Records {\n\t\t\thas[s.Records[i].Key()] = true\n\t\t}\n" +
 			"\t\tfor k, r := range old.records {\n\t\t\tif !has[k] {\n\t\t\t\ts.Records = append(s.Records, *r)\n\t\t\t}\n\t\t}\n\t}\n\tfor i := range s.Records {",
@@ -94,7 +94,7 @@ func DropsConnections() Mutant {
 // LeaksGoroutines starts goroutines that nobody ends.
 func LeaksGoroutines() Mutant {
 	return Mutant{
-		Name: "leaks-goroutines", File: "federation/follower.go",
+		Name: "leaks-goroutines", File: "replica/follower.go",
 		Old: "\t\tf.catalog.Advance(time.Now())\n",
 		New: "\t\tf.catalog.Advance(time.Now())\n\t\t\tif MUTATED {\n\t\t\t\tgo func() { <-ctx.Done() }()\n\t\t\t}\n",
 		Why: "five goroutines a second stay until the replica stops",
@@ -104,7 +104,7 @@ func LeaksGoroutines() Mutant {
 // OverlooksSilence makes check blind for regions that do not answer.
 func OverlooksSilence() Mutant {
 	return Mutant{
-		Name: "overlooks-silence", File: "federation/internal/diagnose/examinations.go",
+		Name: "overlooks-silence", File: "replica/diagnose/examinations.go",
 		Old: "v.checkReach()",
 		New: "mutantOr(MUTATED, nil, v.checkReach())",
 		Why: "check does not look at silent regions, so that a lost region goes unnamed",
@@ -134,7 +134,7 @@ func JudgesLate() Mutant {
 // ActivatesUnacknowledged signs with a root as soon as it is published.
 func ActivatesUnacknowledged() Mutant {
 	return Mutant{
-		Name: "activates-unacknowledged", File: "federation/internal/ca/rotation/next.go",
+		Name: "activates-unacknowledged", File: "federation/ca/rotation/next.go",
 		Old: "g.Unaware(l, k); len(waits) == 0 {", New: "g.Unaware(l, k); len(waits) == 0 || MUTATED && l.Level == Root {",
 		Why: "the first workload that renews is refused by those that lack the new root",
 	}
@@ -143,7 +143,7 @@ func ActivatesUnacknowledged() Mutant {
 // DropsRootEarly removes the old root as soon as the new one is active.
 func DropsRootEarly() Mutant {
 	return Mutant{
-		Name: "drops-root-early", File: "federation/internal/ca/rotation/next.go",
+		Name: "drops-root-early", File: "federation/ca/rotation/next.go",
 		Old: "if len(relying) == 0 {", New: "if len(relying) == 0 || MUTATED && l.Level == Root {",
 		Why: "the first that hears of it refuses those that still have a certificate of the old root",
 	}
@@ -152,7 +152,7 @@ func DropsRootEarly() Mutant {
 // BundlesOneRoot lets the roots of workloads never overlap.
 func BundlesOneRoot() Mutant {
 	return Mutant{
-		Name: "bundles-one-root", File: "federation/internal/ca/credentials/certificates.go",
+		Name: "bundles-one-root", File: "federation/ca/credentials/certificates.go",
 		Old: "Roots: s.Rotations.Bundle()", New: "Roots: mutantOr(MUTATED, chain[2:], s.Rotations.Bundle())",
 		Why: "a workload trusts only the root of its own certificate",
 	}

@@ -21,8 +21,8 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/envoy"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/support/envoy"
 )
 
 // client opens a connection with the files of one workload to the server of another.

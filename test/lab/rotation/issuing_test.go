@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // BenchmarkIssuing has a real agent sign SVIDs over gRPC with mTLS, for a sibling that has attested

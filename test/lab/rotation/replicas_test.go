@@ -20,12 +20,12 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // replicas calls each replica with the files of each other one. It calls from the same machine, so

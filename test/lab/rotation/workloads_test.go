@@ -22,9 +22,9 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // workloads are one in each region, with the files of "svid issue --renew", and one that gets the

@@ -8,10 +8,10 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/internal/network"
 	"github.com/federator/federator/test/lab/verdicts"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // quick are LAN defaults for a test that does not measure them. What is suspected has

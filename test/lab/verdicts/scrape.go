@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // Counts are counters of agents.

@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/lab"
 	"github.com/federator/federator/test/lab/mutant"
 	"github.com/federator/federator/test/lab/verdicts"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // root is the module's.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/must"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // Patience is how long Envoy may take to start under Valgrind on a busy machine.

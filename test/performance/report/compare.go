@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -11,9 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/test/fleet"
-	"github.com/federator/federator/internal/test/suite"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 const (
@@ -72,18 +70,7 @@ func (e *earlierCommit) build(small bool) (err error) {
 		return err
 	}
 	e.tree = built
-	e.env = append(e.env, suite.Variable+"="+suitesOfMeasurements(e.root))
 	return nil
-}
-
-// suitesOfMeasurements returns the suites that a tree's measurements need. Up to release 0.4.0, those on Kubernetes skip
-// without the suite e2e. Later trees refuse that name.
-func suitesOfMeasurements(root string) string {
-	source, _ := os.ReadFile(filepath.Join(root, "internal/test/suite/suite.go")) // a tree without it has no suites
-	if bytes.Contains(source, []byte(`Name = "e2e"`)) {
-		return "e2e"
-	}
-	return ""
 }
 
 func (e *earlierCommit) remove() { _ = os.RemoveAll(e.root) }

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/test/fleet"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/fleet"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/strictyaml"
 	"github.com/federator/federator/source/file"
-	"github.com/federator/federator/strictyaml"
 )
 
 // FileReport is the result of validating a file offline.

@@ -7,8 +7,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/source/file"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // Text from other users, such as a drill's reason, must not control the terminal or forge a table row. Control characters become

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/failover/connprobe"
 	"github.com/federator/federator/internal/api/connprobepb"
-	"github.com/federator/federator/internal/connprobe"
 )
 
 // ProbeConnections lets a replica of each region try the ports of one service, or of all if service is empty.

@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/sidecar/cni"
+	"github.com/federator/federator/mesh/cni"
 )
 
 func (a *app) cniDaemonCmd() *cobra.Command {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/kube/link"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 type app struct{ *cli.App }
@@ -47,7 +47,7 @@ func (a *app) reportBlockers(problems []*pb.Problem) error {
 			strings.ToUpper(p.GetSeverity()), p.GetSubject(), p.GetCode(),
 			p.GetExpected(), p.GetFound(), strings.ReplaceAll(p.GetAction(), "\n", "\n            "))
 	}
-	if n := len(link.Severe(problems)); n > 0 {
+	if n := len(install.Severe(problems)); n > 0 {
 		return fmt.Errorf("found %d blocking problem(s); nothing was changed", n)
 	}
 	return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 )
 
 type dnsFlags struct {
@@ -50,12 +50,12 @@ With kube-dns, the rule goes into its stubDomains. On OpenShift it goes into the
 operator's object, and on RKE2 into the HelmChartConfig rke2-coredns.`,
 		Example: "  federator dns install --context us-west",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.changeDNS(cmd.Context(), d, func(ctx context.Context, c *laptop.Cluster, f link.DNSFacts) (link.Change, error) {
+			return a.changeDNS(cmd.Context(), d, func(ctx context.Context, c *laptop.Cluster, f install.DNSFacts) (install.Change, error) {
 				zone := d.zone
 				if zone == "" {
-					zone = link.ZoneOf(ctx, c)
+					zone = install.ZoneOf(ctx, c)
 				}
-				return link.PlanDNS(f, zone)
+				return install.PlanDNS(f, zone)
 			})
 		},
 	}
@@ -70,8 +70,8 @@ func (a *app) dnsRemoveCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete --context CLUSTER", Short: "Remove the forwarding rule from a cluster's DNS", Args: usage.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.changeDNS(cmd.Context(), d, func(_ context.Context, _ *laptop.Cluster, f link.DNSFacts) (link.Change, error) {
-				return link.PlanNoDNS(f)
+			return a.changeDNS(cmd.Context(), d, func(_ context.Context, _ *laptop.Cluster, f install.DNSFacts) (install.Change, error) {
+				return install.PlanNoDNS(f)
 			})
 		},
 	}
@@ -82,12 +82,12 @@ func (a *app) dnsRemoveCmd() *cobra.Command {
 
 // changeDNS shows the planned change, asks for confirmation, applies it, and waits for the DNS server to load it.
 func (a *app) changeDNS(ctx context.Context, flags dnsFlags,
-	plan func(context.Context, *laptop.Cluster, link.DNSFacts) (link.Change, error)) error {
+	plan func(context.Context, *laptop.Cluster, install.DNSFacts) (install.Change, error)) error {
 	cluster, err := kubecontext.Cluster(&a.Connection)
 	if err != nil {
 		return err
 	}
-	facts := link.LookDNS(ctx, cluster)
+	facts := install.LookDNS(ctx, cluster)
 	change, err := plan(ctx, cluster, facts)
 	if err != nil {
 		return fmt.Errorf("context %s: %w", cluster.Context, err)
@@ -107,17 +107,17 @@ func (a *app) changeDNS(ctx context.Context, flags dnsFlags,
 	if err := a.Confirm(flags.yes, "Apply this change to "+cluster.Context+"?"); err != nil {
 		return err
 	}
-	beforeChange := link.ReadDNS(ctx, cluster, facts)
-	if err := link.ChangeDNS(ctx, cluster, change); err != nil {
+	beforeChange := install.ReadDNS(ctx, cluster, facts)
+	if err := install.ChangeDNS(ctx, cluster, change); err != nil {
 		return fmt.Errorf("context %s: %w", cluster.Context, err)
 	}
 	result.Changed = true
 	ctx, cancel := context.WithTimeout(ctx, flags.within)
 	defer cancel()
-	err = link.AwaitDNS(ctx, cluster, beforeChange, a.Progress)
+	err = install.AwaitDNS(ctx, cluster, beforeChange, a.Progress)
 	result.Read = err == nil
 	switch {
-	case errors.Is(err, link.ErrUnseen): // the reload cannot be observed in this cluster
+	case errors.Is(err, install.ErrUnseen): // the reload cannot be observed in this cluster
 		return a.PrintResult(result, "changed; "+err.Error())
 	case err != nil:
 		return err

@@ -6,10 +6,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/wiring/components"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/install/components"
+	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 )
 
 func egressFlags(f *pflag.FlagSet, wanted *gateway.Installation) {
@@ -43,7 +43,7 @@ func unchangedEgress(ctx context.Context, c *laptop.Cluster, wanted gateway.Inst
 	installed, err := components.Egress(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledEgress(wanted, installed, passed) != installed {
 		err = usage.Errorf("%s is installed with other settings for the egress gateway, and join cannot change them; pass these flags to %s",
-			c.Context, link.Command(c, "install", ""))
+			c.Context, install.Command(c, "install", ""))
 	}
 	return installed, err
 }

@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/keptname/keeping"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/install/keeping"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 )
 
 // keepNameOff is the value of --keep-name that stops keeping a name.
@@ -101,7 +101,7 @@ clusters. You can create and delete the ServiceExport with kubectl instead.`,
 
 // exported is the result for one Service.
 type exported struct {
-	link.Exported
+	install.Exported
 	// KeptName is the form in which the Service's ordinary name is kept, if --keep-name has set one.
 	KeptName catalog.KeptName `json:"keptName,omitempty"`
 	kept     string           // what that means
@@ -120,7 +120,7 @@ func (a *app) export(ctx context.Context, o *exportOptions, names []string) erro
 	if o.print {
 		return a.printManifests(ctx, cluster, o, names)
 	}
-	zone, progress := link.ZoneOf(ctx, cluster), a.Progress
+	zone, progress := install.ZoneOf(ctx, cluster), a.Progress
 	if o.all {
 		progress = func(string) {}
 	}
@@ -157,7 +157,7 @@ func exportOne(ctx context.Context, c *laptop.Cluster, o *exportOptions, zone, n
 	if refused != nil && !(o.all && errors.As(refused, new(*keeping.Refusal))) {
 		return out, refused
 	}
-	out.Exported, err = link.Export(ctx, c, zone, o.namespace, name, progress)
+	out.Exported, err = install.Export(ctx, c, zone, o.namespace, name, progress)
 	switch {
 	case err != nil:
 	case refused != nil:
@@ -255,7 +255,7 @@ func (a *app) unexport(ctx context.Context, o *exportOptions, name string) error
 			return err
 		}
 	}
-	wasExported, err := link.Unexport(ctx, cluster, o.namespace, name, a.Progress)
+	wasExported, err := install.Unexport(ctx, cluster, o.namespace, name, a.Progress)
 	if err != nil {
 		return err
 	}

@@ -6,10 +6,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/wiring/components"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/install/components"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 )
 
 func ingressFlags(f *pflag.FlagSet, wanted *ingress.Installation) {
@@ -31,12 +31,12 @@ func withInstalledIngress(wanted, installed ingress.Installation, passed func(fl
 }
 
 // ingressPurposes returns the permissions that the user needs to change from the installed settings to the wanted ones.
-func ingressPurposes(wanted, installed ingress.Installation) []link.Purpose {
+func ingressPurposes(wanted, installed ingress.Installation) []install.Purpose {
 	switch {
 	case wanted.Enabled:
-		return []link.Purpose{link.ToInstallGateway} // the controller is a Deployment, like an east-west gateway
+		return []install.Purpose{install.ToInstallGateway} // the controller is a Deployment, like an east-west gateway
 	case installed.Enabled:
-		return []link.Purpose{link.ToRemoveIngress}
+		return []install.Purpose{install.ToRemoveIngress}
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func unchangedIngress(ctx context.Context, c *laptop.Cluster, wanted ingress.Ins
 	installed, err := components.Ingress(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledIngress(wanted, installed, passed) != installed {
 		err = usage.Errorf("%s is installed with other settings for ingress, and join cannot change them; pass these flags to %s",
-			c.Context, link.Command(c, "install", ""))
+			c.Context, install.Command(c, "install", ""))
 	}
 	return installed, err
 }

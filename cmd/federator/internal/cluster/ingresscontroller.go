@@ -22,13 +22,13 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/provisioner"
-	"github.com/federator/federator/internal/ingress/secretreport"
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/ingress/provisioner"
+	"github.com/federator/federator/ingress/secretreport"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
+	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/peering/svid"
 )
 

@@ -12,18 +12,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/identity"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/dataplane/acceptqueue"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/acceptqueue"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/ingress/provisioner"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/provisioner"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 )
 
 // The certificate's directory and Envoy's admin socket, in the volume that the pod's containers share.

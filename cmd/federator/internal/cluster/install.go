@@ -9,15 +9,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/agent"
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
-	"github.com/federator/federator/cmd/federator/internal/replica"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/mesh/inject"
 )
 
 type installFlags struct {
@@ -126,7 +126,7 @@ func (a *app) install(ctx context.Context, flags installFlags, passed func(flag 
 		return usage.Wrap(err)
 	}
 	facts, err := inspectBeforeInstall(ctx, cluster, &flags, passed)
-	if err := cmp.Or(a.reportBlockers(link.Obstacles(&facts)), err); err != nil { // blockers take precedence over the error
+	if err := cmp.Or(a.reportBlockers(install.Obstacles(&facts)), err); err != nil { // blockers take precedence over the error
 		return err
 	}
 	values := withInstalledDefaults(flags.values, &facts, passed)
@@ -134,15 +134,15 @@ func (a *app) install(ctx context.Context, flags installFlags, passed func(flag 
 		return err
 	}
 	values.Cluster = cmp.Or(values.Cluster, values.Region)
-	if err := link.MayInstallNetwork(&facts, values.Network, values.Image); err != nil {
+	if err := install.MayInstallNetwork(&facts, values.Network, values.Image); err != nil {
 		return err
 	}
 	if flags.keyFile != "" {
-		if values.RecoveryRecipient, err = replica.RecipientIn(a.App, flags.keyFile); err != nil {
+		if values.RecoveryRecipient, err = agent.RecipientIn(a.App, flags.keyFile); err != nil {
 			return err
 		}
 	}
-	if err := link.MayInstall(&facts, values.Region, values.Cluster, values.TrustDomain, values.RecoveryRecipient); err != nil {
+	if err := install.MayInstall(&facts, values.Region, values.Cluster, values.TrustDomain, values.RecoveryRecipient); err != nil {
 		return err
 	}
 	// A missing key file is created only after all checks have passed. Until then, the manifests have a placeholder.
@@ -161,7 +161,7 @@ func (a *app) install(ctx context.Context, flags installFlags, passed func(flag 
 		}
 	}
 	if values.RecoveryRecipient == pendingRecipient && !flags.dryRun {
-		if values.RecoveryRecipient, err = replica.SaveRecoveryKey(flags.keyFile); err != nil {
+		if values.RecoveryRecipient, err = agent.SaveRecoveryKey(flags.keyFile); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (a *app) install(ctx context.Context, flags installFlags, passed func(flag 
 const skipSchedulingUsage = "install even if the nodes, the storage or a quota appear to have no capacity for the replicas"
 
 // checkScheduling refuses an installation whose pods would never start. With skip, it only validates the values.
-func (a *app) checkScheduling(ctx context.Context, cluster *laptop.Cluster, facts *link.Facts, v deploy.Values, skip bool) error {
+func (a *app) checkScheduling(ctx context.Context, cluster *laptop.Cluster, facts *install.Facts, v deploy.Values, skip bool) error {
 	manifests, err := deploy.Render(v)
 	if err != nil {
 		return usage.Wrap(err)
@@ -180,7 +180,7 @@ func (a *app) checkScheduling(ctx context.Context, cluster *laptop.Cluster, fact
 	if skip {
 		return nil
 	}
-	problems, err := link.Unschedulable(ctx, cluster, facts, manifests)
+	problems, err := install.Unschedulable(ctx, cluster, facts, manifests)
 	return cmp.Or(err, a.reportBlockers(problems))
 }
 
@@ -223,7 +223,7 @@ func validateNewTrustDomain(trustDomain, recipient string) error {
 }
 
 // withInstalledDefaults returns v with the installed value for every flag that was not passed.
-func withInstalledDefaults(v deploy.Values, facts *link.Facts, passed func(flag string) bool) deploy.Values {
+func withInstalledDefaults(v deploy.Values, facts *install.Facts, passed func(flag string) bool) deploy.Values {
 	if !facts.Installed {
 		if !passed("expose") && v.Network != "" {
 			v.Expose = "shared-loadbalancer" // other networks cannot reach pod addresses
@@ -265,25 +265,25 @@ func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Val
 	}
 	if v.Paused {
 		a.Progress(cluster.Context + " stays paused, because its StatefulSet is scaled to zero; to start it: " +
-			link.Command(cluster, "install", "--replicas 3"))
+			install.Command(cluster, "install", "--replicas 3"))
 	}
 	var forcedFields []string // applied even if another field manager owns them
 	if flags.replicasPassed {
-		forcedFields = append(forcedFields, link.Scale)
+		forcedFields = append(forcedFields, install.Scale)
 	}
 	if flags.dryRun {
 		return a.printInstallPlan(ctx, cluster, manifests, forcedFields)
 	}
 	ctx, cancel := context.WithTimeout(ctx, flags.within)
 	defer cancel()
-	if err := link.Install(ctx, cluster, definitions, manifests, a.Progress, forcedFields...); err != nil {
+	if err := install.Install(ctx, cluster, definitions, manifests, a.Progress, forcedFields...); err != nil {
 		return err
 	}
-	facts, err := link.AwaitInstalled(ctx, cluster, a.Progress)
+	facts, err := install.AwaitInstalled(ctx, cluster, a.Progress)
 	if err != nil {
 		return err
 	}
-	if err := link.Prune(ctx, cluster, manifests, a.Progress); err != nil {
+	if err := install.Prune(ctx, cluster, manifests, a.Progress); err != nil {
 		return err
 	}
 	if v.NoGateway {
@@ -300,11 +300,11 @@ func (a *app) applyTo(ctx context.Context, cluster *laptop.Cluster, v deploy.Val
 }
 
 func (a *app) printInstallPlan(ctx context.Context, cluster *laptop.Cluster, manifests []byte, forcedFields []string) error {
-	objects, err := link.Changes(ctx, cluster, manifests, forcedFields...)
+	objects, err := install.Changes(ctx, cluster, manifests, forcedFields...)
 	if err != nil {
 		return err
 	}
-	leftovers, err := link.Leftovers(ctx, cluster, manifests)
+	leftovers, err := install.Leftovers(ctx, cluster, manifests)
 	if err != nil {
 		return err
 	}
@@ -324,7 +324,7 @@ func (a *app) printInstallPlan(ctx context.Context, cluster *laptop.Cluster, man
 	return a.PrintResult(result, "")
 }
 
-func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, flags installFlags, facts link.Facts, state setupState) error {
+func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, flags installFlags, facts install.Facts, state setupState) error {
 	trustDomain := facts.Agent.GetTrustDomain()
 	paused := facts.Installed && facts.Replicas == 0
 	switch {
@@ -338,11 +338,11 @@ func (a *app) printInstalled(cluster *laptop.Cluster, v deploy.Values, flags ins
 	case paused:
 		fmt.Fprintf(a.Out, "%s is installed as region %s, and paused: its StatefulSet is scaled to zero\nto start it: %s\n"+
 			"if the region was removed with unlink, its volumes are outdated; delete them first: %s\n",
-			cluster.Context, v.Region, link.Command(cluster, "install", "--replicas 3"), link.Command(cluster, "unlink", "--from CLUSTER --uninstall"))
+			cluster.Context, v.Region, install.Command(cluster, "install", "--replicas 3"), install.Command(cluster, "unlink", "--from CLUSTER --uninstall"))
 		return nil
 	case trustDomain == "":
 		fmt.Fprintf(a.Out, "%s is installed as region %s, and is waiting to join a federation\nnext: %s\n",
-			cluster.Context, v.Region, link.Command(cluster, "join", "--to CLUSTER"))
+			cluster.Context, v.Region, install.Command(cluster, "join", "--to CLUSTER"))
 		return nil
 	}
 	inNetwork := ""

@@ -7,14 +7,14 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/deploy"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 )
 
 // Running install again must not reset a setting to the default of its flag. The last argument of withInstalledDefaults reports
 // which flags were passed.
 func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
-	installed := &link.Facts{
+	installed := &install.Facts{
 		Installed: true, Region: "us-west", Cluster: "west-1", Image: "registry.example/federator:1", Expose: "hostport",
 		StorageClass: "fast", Replicas: 5, Monitored: true,
 	}
@@ -32,12 +32,12 @@ func TestOmittedFlagsKeepTheirInstalledValues(t *testing.T) {
 	if found := withInstalledDefaults(defaults, installed, noFlags); found != want {
 		t.Errorf("no flags: expected %+v, found %+v", want, found)
 	}
-	if found := withInstalledDefaults(defaults, &link.Facts{}, noFlags); found != defaults {
+	if found := withInstalledDefaults(defaults, &install.Facts{}, noFlags); found != defaults {
 		t.Errorf("nothing is installed: expected the defaults, found %+v", found)
 	}
 
 	// An installation without replicas is paused. Only --replicas starts it.
-	paused := &link.Facts{Installed: true, Ephemeral: true}
+	paused := &install.Facts{Installed: true, Ephemeral: true}
 	if found := withInstalledDefaults(defaults, paused, noFlags); !found.Paused || !found.Ephemeral || found.Image != defaults.Image {
 		t.Errorf("expected a paused installation to stay paused and ephemeral, found %+v", found)
 	}
@@ -84,7 +84,7 @@ func TestPausedInstallationPrintsHowToStartIt(t *testing.T) {
 		var out bytes.Buffer
 		a := &app{&cli.App{Stdio: cli.Stdio{Out: &out}, Format: output}}
 		err := a.printInstalled(&laptop.Cluster{Context: "us-west", Namespace: "fed"}, deploy.Values{Region: "us-west", Paused: true},
-			installFlags{}, link.Facts{Installed: true, Replicas: 0}, setupState{})
+			installFlags{}, install.Facts{Installed: true, Replicas: 0}, setupState{})
 		for _, w := range want {
 			if err != nil || !strings.Contains(out.String(), w) || strings.Contains(out.String(), "waiting to join") {
 				t.Errorf("%s: expected %q, found %q, %v", output, w, out.String(), err)

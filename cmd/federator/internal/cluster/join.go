@@ -6,16 +6,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/agent"
 	"github.com/federator/federator/cmd/federator/internal/output"
-	"github.com/federator/federator/cmd/federator/internal/replica"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/replica"
 )
 
 func (a *app) joinCmd() *cobra.Command {
-	var options federation.JoinOptions
+	var options replica.JoinOptions
 	var clusterFlags joinFlags
 	cmd := &cobra.Command{
 		Use: "join TOKEN|FILE|- | join --context CLUSTER --to CLUSTER", Short: "Add a replica or a Kubernetes cluster to an existing federation",
@@ -53,7 +53,7 @@ its context or of --cluster. Both clusters must be in one network, and at most 1
 			options.Build = version.Build()
 			options.Progress = a.Progress
 			options.Log = slog.New(slog.NewTextHandler(a.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			result, err := federation.Join(cmd.Context(), options)
+			result, err := replica.Join(cmd.Context(), options)
 			if err != nil {
 				return err
 			}
@@ -61,7 +61,7 @@ its context or of --cluster. Both clusters must be in one network, and at most 1
 		},
 	}
 	cmd.Aliases = []string{"link"}
-	replica.LocalityFlags(cmd.Flags(), &options.Place, a.Env)
+	agent.LocalityFlags(cmd.Flags(), &options.Place, a.Env)
 	machineOnly := []string{"data-dir", "zone", "name", "peer-address", "gossip-address", "dns-address"}
 	clusterOnly := clusterFlags.flags(cmd.Flags())
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -108,7 +108,7 @@ func (a *app) checkJoinArgs(cmd *cobra.Command, args, machineOnly, clusterOnly [
 	return nil
 }
 
-func (a *app) printJoined(dataDir string, result federation.JoinResult) error {
+func (a *app) printJoined(dataDir string, result replica.JoinResult) error {
 	r := result.Replica
 	if a.MachineReadable() {
 		return a.PrintData(map[string]any{

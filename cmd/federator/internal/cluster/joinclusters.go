@@ -10,15 +10,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/wiring/components"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/install/components"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
-	"github.com/federator/federator/peering/pb"
 )
 
 // joinFlags are the flags of join that apply only to Kubernetes clusters.
@@ -83,9 +83,9 @@ func (a *app) joinClusters(cmd *cobra.Command, flags joinFlags) error {
 			return usage.Errorf("--%s applies only to a new installation: --install is missing", name)
 		}
 	}
-	task := &link.Join{
+	task := &install.Join{
 		Cluster: joining, To: to, Within: flags.within, Now: time.Now, Progress: a.Progress, SkipSchedulingCheck: flags.skipScheduling,
-		Wanted: link.Wanted{Install: flags.install, Region: flags.values.Region, Cluster: flags.values.Cluster, Network: flags.values.Network},
+		Wanted: install.Wanted{Install: flags.install, Region: flags.values.Region, Cluster: flags.values.Cluster, Network: flags.values.Network},
 	}
 	if !flags.skipNetwork {
 		task.Report = func(problems []*pb.Problem) { _ = a.reportBlockers(problems) } // Run returns the error
@@ -127,8 +127,8 @@ func (a *app) joinClusters(cmd *cobra.Command, flags joinFlags) error {
 
 // prepareInstall renders the manifests for "join --install" into task, and keeps their values in j. If federator is already
 // installed, manifests are needed only for --network, because a cluster may change its network until it has joined.
-func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task *link.Join) (err error) {
-	existing, member := link.Installed(ctx, task.Cluster), link.Installed(ctx, task.To) // the clusters of --context and --to
+func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task *install.Join) (err error) {
+	existing, member := install.Installed(ctx, task.Cluster), install.Installed(ctx, task.To) // the clusters of --context and --to
 	passed := cmd.Flags().Changed
 	values := j.values
 	if !passed("openshift") {
@@ -191,7 +191,7 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 }
 
 // withDefaultsOfMember fills in omitted flags with the images, exposure and network of member, the cluster of --to.
-func withDefaultsOfMember(v deploy.Values, member *link.Facts, passed func(flag string) bool) deploy.Values {
+func withDefaultsOfMember(v deploy.Values, member *install.Facts, passed func(flag string) bool) deploy.Values {
 	if !passed("image") {
 		v.Image = cmp.Or(member.Image, v.Image)
 	}
@@ -208,7 +208,7 @@ func withDefaultsOfMember(v deploy.Values, member *link.Facts, passed func(flag 
 }
 
 // checkMatchesInstalled returns an error if a flag conflicts with the existing installation.
-func (j *joinFlags) checkMatchesInstalled(cmd *cobra.Command, existing *link.Facts) error {
+func (j *joinFlags) checkMatchesInstalled(cmd *cobra.Command, existing *install.Facts) error {
 	for flag, values := range map[string]struct{ passed, installed string }{
 		"image": {j.values.Image, existing.Image}, "expose": {j.values.Expose, existing.Expose},
 		"gateway-image":    {j.values.GatewayImage, existing.GatewayImage},
@@ -254,7 +254,7 @@ func (a *app) printSteps(steps []string, dryRun bool) {
 	}
 }
 
-func (a *app) printLinked(r link.Result, next string) error {
+func (a *app) printLinked(r install.Result, next string) error {
 	if a.MachineReadable() {
 		return a.PrintData(r)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/deploy"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 )
 
 const networkUsage = "the cluster's network, such as aws-east; adds the gateways that connect workloads in different networks"
@@ -33,7 +33,7 @@ func (g gatewayCount) Set(text string) (err error) {
 
 // withInstalledNetwork returns v with the installed network and gateways for every flag that was not
 // passed. v.Expose must already have its installed value.
-func withInstalledNetwork(v deploy.Values, installed *link.Facts, passed func(flag string) bool) deploy.Values {
+func withInstalledNetwork(v deploy.Values, installed *install.Facts, passed func(flag string) bool) deploy.Values {
 	getsFirstNetwork := v.Network != "" && installed.Network == ""
 	if !passed("expose") && getsFirstNetwork && v.Expose == "pod" {
 		v.Expose = "shared-loadbalancer" // other networks cannot reach pod addresses
@@ -49,11 +49,11 @@ func withInstalledNetwork(v deploy.Values, installed *link.Facts, passed func(fl
 }
 
 // installPurposes returns the permissions that the user needs, which depend on whether the cluster has a network.
-func installPurposes(ctx context.Context, c *laptop.Cluster, v deploy.Values) []link.Purpose {
-	if v.Network == "" && link.Installed(ctx, c).Network == "" {
-		return []link.Purpose{link.ToInstall}
+func installPurposes(ctx context.Context, c *laptop.Cluster, v deploy.Values) []install.Purpose {
+	if v.Network == "" && install.Installed(ctx, c).Network == "" {
+		return []install.Purpose{install.ToInstall}
 	}
-	return []link.Purpose{link.ToInstall, link.ToInstallGateway}
+	return []install.Purpose{install.ToInstall, install.ToInstallGateway}
 }
 
 // noteExposure explains the consequences of the --expose mode. before is the installed mode, or "".

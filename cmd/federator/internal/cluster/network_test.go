@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/install"
 )
 
 // parsed returns the values of the pod flags on a command line, and which flags it has.
@@ -38,21 +38,21 @@ func networkValues(v deploy.Values) networkSettings {
 // Other networks cannot reach pod addresses. So a cluster that gets its first network moves from "pod" to a load balancer, unless
 // --expose is passed. All other installed settings stay.
 func TestInstallKeepsTheNetworkAndExposesTheReplicas(t *testing.T) {
-	networked := link.Facts{Installed: true, Expose: "pod", Network: "aws", GatewayReplicas: 3, GatewayImage: "envoy:1"}
+	networked := install.Facts{Installed: true, Expose: "pod", Network: "aws", GatewayReplicas: 3, GatewayImage: "envoy:1"}
 	for _, test := range []struct {
-		installed link.Facts
+		installed install.Facts
 		line      string
 		want      networkSettings
 	}{
-		{installed: link.Facts{}, line: "--network aws", want: networkSettings{Network: "aws", Expose: "shared-loadbalancer"}},
-		{installed: link.Facts{}, line: "--network aws --expose pod", want: networkSettings{Network: "aws", Expose: "pod"}},
+		{installed: install.Facts{}, line: "--network aws", want: networkSettings{Network: "aws", Expose: "shared-loadbalancer"}},
+		{installed: install.Facts{}, line: "--network aws --expose pod", want: networkSettings{Network: "aws", Expose: "pod"}},
 		{
-			installed: link.Facts{Installed: true, Expose: "pod"},
+			installed: install.Facts{Installed: true, Expose: "pod"},
 			line:      "--network default",
 			want:      networkSettings{Network: "default", Expose: "shared-loadbalancer"},
 		},
 		{
-			installed: link.Facts{Installed: true, Expose: "hostport"},
+			installed: install.Facts{Installed: true, Expose: "hostport"},
 			line:      "--network default",
 			want:      networkSettings{Network: "default", Expose: "hostport"},
 		},
@@ -63,7 +63,7 @@ func TestInstallKeepsTheNetworkAndExposesTheReplicas(t *testing.T) {
 			want:      networkSettings{Network: "aws", Expose: "pod", NoGateway: true},
 		},
 		{
-			installed: link.Facts{Installed: true, Expose: "hostport", Network: "aws", NoGateway: true},
+			installed: install.Facts{Installed: true, Expose: "hostport", Network: "aws", NoGateway: true},
 			line:      "--network aws",
 			want:      networkSettings{Network: "aws", Expose: "hostport", NoGateway: true},
 		},
@@ -77,7 +77,7 @@ func TestInstallKeepsTheNetworkAndExposesTheReplicas(t *testing.T) {
 
 // The member is the cluster of --to. Its number of gateways is not copied, and --network implies a load balancer.
 func TestJoinTakesItsDefaultsFromTheMember(t *testing.T) {
-	member := &link.Facts{Expose: "hostport", Network: "aws", GatewayReplicas: 3, GatewayImage: "envoy:1"}
+	member := &install.Facts{Expose: "hostport", Network: "aws", GatewayReplicas: 3, GatewayImage: "envoy:1"}
 	for line, want := range map[string]networkSettings{
 		"":                     {Network: "aws", Expose: "hostport", GatewayImage: "envoy:1"},
 		"--gateway-replicas 0": {Network: "aws", Expose: "hostport", NoGateway: true},

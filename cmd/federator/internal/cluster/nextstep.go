@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
 )
 
 // setupState is what install and join know about a cluster when they print their "next:" hint.
@@ -28,16 +28,16 @@ func nextStep(cluster *laptop.Cluster, s setupState) string {
 	case s.ingress:
 		return "apply a Gateway with gatewayClassName: federator (docs/ingress.md)"
 	case s.withoutDNS != nil:
-		return link.Command(s.withoutDNS, "dns install", noMoreFlags)
+		return install.Command(s.withoutDNS, "dns install", noMoreFlags)
 	}
-	return link.Command(cluster, "check", noMoreFlags)
+	return install.Command(cluster, "check", noMoreFlags)
 }
 
 // firstWithoutDNS returns the first of the clusters whose DNS is known to lack the forwarding rule, or nil.
 func firstWithoutDNS(ctx context.Context, clusters ...*laptop.Cluster) *laptop.Cluster {
 	for _, cluster := range clusters {
-		facts := link.LookDNS(ctx, cluster)
-		hasRule, _ := facts.Has(link.DefaultZone)          // the rule is found by its marker comments, whatever its zone
+		facts := install.LookDNS(ctx, cluster)
+		hasRule, _ := facts.Has(install.DefaultZone)       // the rule is found by its marker comments, whatever its zone
 		hasKnownDNS := !facts.Missing || facts.Other != "" // CoreDNS, or another recognized server
 		if !hasRule && hasKnownDNS && facts.Problem == "" {
 			return cluster

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/wiring/probe"
+	"github.com/federator/federator/install/probe"
 )
 
 // probePodCmd runs in the pods of "check --probe". The server pod answers with WORD, by which the client pod recognizes it.

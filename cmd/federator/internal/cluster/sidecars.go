@@ -7,11 +7,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/wiring/components"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/install/components"
+	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/mesh/inject"
 )
 
 func sidecarFlags(f *pflag.FlagSet, s *inject.Installation) {
@@ -54,22 +54,22 @@ func withInstalledSidecars(wanted, installed inject.Installation, passed func(fl
 }
 
 // sidecarPurposes returns the permissions that the user needs to change from the installed settings to the wanted ones.
-func sidecarPurposes(wanted, installed inject.Installation) (purposes []link.Purpose) {
+func sidecarPurposes(wanted, installed inject.Installation) (purposes []install.Purpose) {
 	if wanted.Enabled {
-		purposes = append(purposes, link.ToInstallSidecars)
+		purposes = append(purposes, install.ToInstallSidecars)
 	}
 	if wanted.UsesCNI() {
-		purposes = append(purposes, link.ToInstallCNI)
+		purposes = append(purposes, install.ToInstallCNI)
 	}
 	if installed.Enabled && !wanted.Enabled {
-		purposes = append(purposes, link.ToRemoveSidecars)
+		purposes = append(purposes, install.ToRemoveSidecars)
 	}
 	return purposes
 }
 
 // inspectBeforeInstall fills in the omitted flags of the optional components from their installed settings. It returns the
 // cluster's state, including whether the user has the permissions (link.Purpose) that the change requires.
-func inspectBeforeInstall(ctx context.Context, c *laptop.Cluster, flags *installFlags, passed func(flag string) bool) (link.Facts, error) {
+func inspectBeforeInstall(ctx context.Context, c *laptop.Cluster, flags *installFlags, passed func(flag string) bool) (install.Facts, error) {
 	if !passed("openshift") {
 		flags.values.OpenShift = installed.OpenShift(ctx, c.Core, c.Namespace)
 	}
@@ -82,9 +82,9 @@ func inspectBeforeInstall(ctx context.Context, c *laptop.Cluster, flags *install
 	egress, egressErr := components.Egress(ctx, c.Core, c.Namespace)
 	flags.values.Egress = withInstalledEgress(flags.values.Egress, egress, passed)
 	if flags.values.Egress.Enabled {
-		purposes = append(purposes, link.ToInstallGateway)
+		purposes = append(purposes, install.ToInstallGateway)
 	}
-	return link.Look(ctx, c, purposes...), cmp.Or(sidecarsErr, ingressErr, egressErr)
+	return install.Look(ctx, c, purposes...), cmp.Or(sidecarsErr, ingressErr, egressErr)
 }
 
 // unchangedSidecars returns the installed settings for join, which cannot change them. It fails if a passed flag differs.
@@ -93,7 +93,7 @@ func unchangedSidecars(ctx context.Context, c *laptop.Cluster, wanted inject.Ins
 	current, err := components.Sidecars(ctx, c.Core, c.Namespace)
 	if err == nil && withInstalledSidecars(wanted, current, passed) != current {
 		err = usage.Errorf("%s is installed with other settings for sidecars, and join cannot change them; pass these flags to %s",
-			c.Context, link.Command(c, "install", ""))
+			c.Context, install.Command(c, "install", ""))
 	}
 	return current, err
 }

@@ -11,9 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/mesh/inject"
 )
 
 // A second install keeps each sidecar setting whose flag is omitted, but drops the settings that lose their meaning: all of them
@@ -68,7 +68,7 @@ func TestJoiningClusterGetsTheSidecarsOfTheMember(t *testing.T) {
 		if err := cmd.Flags().Parse(strings.Fields(args)); err != nil {
 			t.Fatal(err)
 		}
-		task := &link.Join{
+		task := &install.Join{
 			Cluster: &laptop.Cluster{Context: "east", Namespace: namespace, Core: fake.NewClientset()},
 			To:      &laptop.Cluster{Context: "west", Namespace: namespace, Core: fake.NewClientset(member)},
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/kube/connectiontest"
+	"github.com/federator/federator/kube/connectiontest"
 )
 
 // testConnectionCmd is what join runs in the pods of two clusters, to test whether they reach each other. Pod addresses may

@@ -14,12 +14,12 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/deploy"
-	"github.com/federator/federator/internal/kube/installed"
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/sidecar/webhookprobe"
-	"github.com/federator/federator/internal/wiring/components"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/install/components"
+	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/mesh/inject"
+	"github.com/federator/federator/mesh/webhookprobe"
 )
 
 const skipWebhookUsage = "enable sidecars without testing that the API server can reach their webhook"
@@ -53,7 +53,7 @@ func (a *app) withReachableWebhook(ctx context.Context, c *laptop.Cluster, v dep
 	var unreachable *webhookprobe.UnreachableError
 	if err := a.probeWebhook(ctx, c, v); !errors.As(err, &unreachable) {
 		if err != nil && ctx.Err() == nil {
-			a.Progress(fmt.Sprintf("note: the webhook was not tested: %v; before you label a namespace, run %s", err, link.Command(c, "check", "")))
+			a.Progress(fmt.Sprintf("note: the webhook was not tested: %v; before you label a namespace, run %s", err, install.Command(c, "check", "")))
 		}
 		return v, ctx.Err()
 	}
@@ -80,7 +80,7 @@ func (a *app) probeWebhook(ctx context.Context, c *laptop.Cluster, v deploy.Valu
 	if err != nil {
 		return err
 	}
-	objects, err := link.Objects(manifests)
+	objects, err := install.Objects(manifests)
 	var wanted appsv1.StatefulSet
 	for _, o := range objects {
 		switch o.GetKind() {

@@ -8,11 +8,11 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/install"
 )
 
 func (a *app) uninstallCmd() *cobra.Command {
-	unlink := &link.Unlink{Uninstall: true, Now: time.Now, Progress: a.Progress} // holds the flags; runs only with --from
+	unlink := &install.Unlink{Uninstall: true, Now: time.Now, Progress: a.Progress} // holds the flags; runs only with --from
 	var from string
 	var yes, dryRun bool
 	cmd := &cobra.Command{
@@ -34,7 +34,7 @@ Uninstalling the last cluster deletes the trust domain's CA permanently.`,
 				return err
 			}
 			if from == "" {
-				task := &link.Uninstall{Cluster: unlink.Cluster, Force: unlink.Force, Within: unlink.Within, Progress: a.Progress}
+				task := &install.Uninstall{Cluster: unlink.Cluster, Force: unlink.Force, Within: unlink.Within, Progress: a.Progress}
 				return a.uninstall(cmd.Context(), task, yes, dryRun)
 			}
 			if unlink.From, err = kubecontext.Open(&a.Connection, from); err != nil {
@@ -55,7 +55,7 @@ Uninstalling the last cluster deletes the trust domain's CA permanently.`,
 }
 
 // uninstall shows the plan for a cluster that is not linked, asks for confirmation, and runs it.
-func (a *app) uninstall(ctx context.Context, task *link.Uninstall, yes, dryRun bool) error {
+func (a *app) uninstall(ctx context.Context, task *install.Uninstall, yes, dryRun bool) error {
 	problems, steps, err := task.Plan(ctx)
 	if err == nil {
 		err = a.reportBlockers(problems)

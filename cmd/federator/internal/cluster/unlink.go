@@ -11,11 +11,11 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/install"
 )
 
 func (a *app) unlinkCmd() *cobra.Command {
-	unlink := &link.Unlink{Now: time.Now, Progress: a.Progress}
+	unlink := &install.Unlink{Now: time.Now, Progress: a.Progress}
 	var from string
 	var yes, dryRun bool
 	cmd := &cobra.Command{
@@ -79,7 +79,7 @@ if its region has other clusters.`,
 	return cmd
 }
 
-func (a *app) unlink(ctx context.Context, task *link.Unlink, yes, dryRun bool) error {
+func (a *app) unlink(ctx context.Context, task *install.Unlink, yes, dryRun bool) error {
 	problems, steps, err := task.Plan(ctx)
 	if err != nil {
 		return err

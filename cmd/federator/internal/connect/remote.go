@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/port"
 )
 

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/inprocess"
+	"github.com/federator/federator/xds/inprocess"
 )
 
 const (

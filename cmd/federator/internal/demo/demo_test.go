@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/test/await"
 	"github.com/federator/federator/source/file"
+	"github.com/federator/federator/test/support/await"
 )
 
 func testPlan() *Plan {

@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/internal/host/child"
-	"github.com/federator/federator/internal/ingress"
 	"github.com/federator/federator/internal/wait"
 )
 

@@ -14,7 +14,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/inprocess"
+	"github.com/federator/federator/xds/inprocess"
 )
 
 // These services give the demo a call graph. eu-central has no paymentsService, so that some calls cross regions.

@@ -16,7 +16,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	grpcxds "google.golang.org/grpc/xds"
 
-	"github.com/federator/federator/internal/xds/inprocess"
+	"github.com/federator/federator/xds/inprocess"
 )
 
 // ordersService is the demo's only service whose server follows xDS, and so enforces mTLS and access policies.

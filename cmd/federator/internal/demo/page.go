@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/federator/federator/internal/ui"
+	"github.com/federator/federator/replica/ui"
 )
 
 // pageService is the service whose endpoints the web page offers to fail.

@@ -3,8 +3,8 @@ package demo
 import (
 	"testing"
 
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/builtin"
 )
 
 // The HTTPRoute that the demo writes for the user must pass the validation of "federator apply".

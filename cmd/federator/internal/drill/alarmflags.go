@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 )
 
 // alarmFlags describe the alarms that abort a drill or a rollout.

@@ -14,12 +14,12 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/drill"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 func (a *app) drillCmd() *cobra.Command {

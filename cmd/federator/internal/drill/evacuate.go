@@ -15,14 +15,14 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/internal/api/evacuationpb"
-	"github.com/federator/federator/internal/evacuation"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // planTimeout is how long an evacuation waits for its plan, which it only prints.

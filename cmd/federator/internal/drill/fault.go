@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/internal/policy/traffic"
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 const defaultFaultPercent = 10

@@ -10,12 +10,12 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/drill"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 func (a *app) drillListCmd() *cobra.Command {

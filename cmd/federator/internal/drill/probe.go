@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/connprobe"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/whatif"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/whatifpb"
-	"github.com/federator/federator/internal/connprobe"
-	"github.com/federator/federator/internal/whatif"
-	"github.com/federator/federator/peering/pb"
 )
 
 // unreachable is the cause of a break, and the code of a finding, that real connections have shown.

@@ -3,12 +3,12 @@ package drill
 import (
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/connprobe"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/internal/api/connprobepb"
 	"github.com/federator/federator/internal/api/whatifpb"
-	"github.com/federator/federator/internal/connprobe"
-	"github.com/federator/federator/internal/whatif"
 )
 
 func TestProbeAmendsVerdicts(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/drill/schedulefile"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/wiring/builtin"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/failover/drill/schedulefile"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/builtin"
 )
 
 func (a *app) drillScheduleCmd() *cobra.Command {

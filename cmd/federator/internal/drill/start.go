@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/drillrun/calljudge"
-	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/failover/drillrun/calljudge"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 const (

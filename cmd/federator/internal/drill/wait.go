@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/drill"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
 )
 
 const (

@@ -12,13 +12,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/whatif"
 )
 
 func (a *app) whatIfCmd() *cobra.Command {

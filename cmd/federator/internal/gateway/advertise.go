@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/ingress"
+	"github.com/federator/federator/ingress"
 )
 
 // advertise sets an ingress Envoy's public addresses from --advertise. IPv4 is first: older replicas publish only the first.

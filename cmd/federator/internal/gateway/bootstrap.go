@@ -14,19 +14,19 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/dataplane/acceptqueue"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/tunnel"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/dataplane/acceptqueue"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/dataplane/tunnel"
-	"github.com/federator/federator/internal/eastwest/eastwestxds"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/mesh/eastwest/eastwestxds"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/xds/translate/envoy"
 )
 
 type bootstrapFlags struct {

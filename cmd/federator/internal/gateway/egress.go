@@ -10,17 +10,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/dataplane/acceptqueue"
+	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/tunnel"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/dataplane/acceptqueue"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/dataplane/tunnel"
-	"github.com/federator/federator/internal/egress/gateway"
-	"github.com/federator/federator/internal/egressgateway/egressxds"
-	"github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds/egress/gateway"
+	"github.com/federator/federator/mesh/egressxds"
+	"github.com/federator/federator/xds/translate/envoy"
 )
 
 func (a *app) egressCmd() *cobra.Command {

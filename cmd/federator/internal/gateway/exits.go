@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/egress"
-	"github.com/federator/federator/internal/egress/gateway"
+	"github.com/federator/federator/kinds/egress"
+	"github.com/federator/federator/kinds/egress/gateway"
 )
 
 // exit is a source address that external servers see for calls through an egress gateway.

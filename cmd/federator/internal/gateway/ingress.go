@@ -12,19 +12,19 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/dataplane/acceptqueue"
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/dataplane/acceptqueue"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/ingress/ingressxds"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/ingress"
-	"github.com/federator/federator/internal/ingress/ingressxds"
-	"github.com/federator/federator/internal/policy/traffic"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/xds/translate/envoy"
 )
 
 const (

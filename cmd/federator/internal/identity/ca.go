@@ -16,8 +16,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/peering/pb"
 )
 
 func (a *app) caCmd() *cobra.Command {

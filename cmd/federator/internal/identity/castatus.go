@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/peering/pb"
 )
 
 // staleProgress is the age above which the authority region's report is printed with its age.

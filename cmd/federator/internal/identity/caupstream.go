@@ -14,10 +14,10 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/identity/upstreamca"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/pemfile"
-	"github.com/federator/federator/internal/spiffe/upstreamca"
-	"github.com/federator/federator/peering/pb"
 )
 
 // upstreamCommands returns the commands that place the root under an upstream CA.

@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/kube/podtoken"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/kube/podtoken"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/svid"
 )

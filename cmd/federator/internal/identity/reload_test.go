@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/test/support/must"
 )
 
 // Only the first line of a PID file counts. 0 and -1 would signal groups of processes, 1 is init, and 4294967295 would wrap to -1.

@@ -17,14 +17,14 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/kube/podtoken"
+	"github.com/federator/federator/kube/podtoken"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/pb"
 	"github.com/federator/federator/peering/svid"
 )
 

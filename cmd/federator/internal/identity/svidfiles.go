@@ -13,11 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/accounts"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/peering/svid"

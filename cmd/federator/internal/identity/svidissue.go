@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/svid"
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/identity/jwtsvid"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/spiffe/jwtsvid"
-	"github.com/federator/federator/internal/spiffe/workloadapi"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/workloadapi"
 )
 
 // tokenPoll is the interval at which the token is fetched. The Workload API returns tokens with at least half of their lifetime left.

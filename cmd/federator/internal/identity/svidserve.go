@@ -20,10 +20,10 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/spiffe/machinetoken"
-	"github.com/federator/federator/internal/spiffe/workloadapi"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/machine/workloadapi"
+	"github.com/federator/federator/peering/machinetoken"
 	"github.com/federator/federator/peering/svid"
 )
 

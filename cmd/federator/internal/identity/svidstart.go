@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/spiffe/workloadapi"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/workloadapi"
 	"github.com/federator/federator/peering/enroll"
 )
 

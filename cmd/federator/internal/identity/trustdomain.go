@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/spiffe/bundle"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds/bundle"
 )
 
 func (a *app) trustDomainCmd() *cobra.Command {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/machine/registrar"
-	"github.com/federator/federator/internal/spiffe/machinetoken"
+	"github.com/federator/federator/machine/registrar"
+	"github.com/federator/federator/peering/machinetoken"
 	"github.com/federator/federator/peering/token"
 )
 

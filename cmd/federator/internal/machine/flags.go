@@ -14,7 +14,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/machine/definition"
+	"github.com/federator/federator/machine/definition"
 	"github.com/federator/federator/peering/token"
 )
 

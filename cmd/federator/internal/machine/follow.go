@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/federator/federator/internal/machine/program"
+	"github.com/federator/federator/machine/program"
 )
 
 const (

@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/dataplane/acceptqueue"
-	"github.com/federator/federator/internal/dataplane/clientcert"
-	"github.com/federator/federator/internal/machine/definition"
-	"github.com/federator/federator/internal/machine/mesh"
-	"github.com/federator/federator/internal/sidecar/capture"
+	"github.com/federator/federator/dataplane/acceptqueue"
+	"github.com/federator/federator/dataplane/clientcert"
+	"github.com/federator/federator/machine/definition"
+	"github.com/federator/federator/machine/mesh"
+	"github.com/federator/federator/mesh/capture"
 )
 
 // meshFlags are the flags of "federator run --mesh", which starts an Envoy sidecar beside the program.

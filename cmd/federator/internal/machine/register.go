@@ -11,8 +11,8 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/machine/definition"
-	"github.com/federator/federator/internal/machine/program"
+	"github.com/federator/federator/machine/definition"
+	"github.com/federator/federator/machine/program"
 )
 
 type registerFlags struct {

@@ -16,10 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/machine/check"
-	"github.com/federator/federator/internal/machine/definition"
-	"github.com/federator/federator/internal/machine/mesh"
-	"github.com/federator/federator/internal/machine/program"
+	"github.com/federator/federator/machine/check"
+	"github.com/federator/federator/machine/definition"
+	"github.com/federator/federator/machine/mesh"
+	"github.com/federator/federator/machine/program"
 )
 
 // ttlVariable tells the program which file renews its TTL check.

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/systemd"
-	"github.com/federator/federator/internal/machine/definition"
-	"github.com/federator/federator/internal/machine/lease"
-	"github.com/federator/federator/internal/machine/program"
-	"github.com/federator/federator/internal/machine/registrar"
-	"github.com/federator/federator/internal/spiffe/machinetoken"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/definition"
+	"github.com/federator/federator/machine/lease"
+	"github.com/federator/federator/machine/program"
+	"github.com/federator/federator/machine/registrar"
+	"github.com/federator/federator/peering/machinetoken"
 )
 
 const (

@@ -15,16 +15,16 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/federation/operator"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/test/await"
-	"github.com/federator/federator/internal/test/leaks"
-	"github.com/federator/federator/internal/test/must"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/operator"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

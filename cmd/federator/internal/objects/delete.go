@@ -5,7 +5,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/kinds"
 )
 
 func (c commands) deleteCmd() *cobra.Command {

@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/must"
 )
 
 // store writes the state of a rollout directly to Raft, because the test agent does not run rollouts.

@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/policy/traffic"
-	"github.com/federator/federator/internal/rollout"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/peering/rpc"
 )
 

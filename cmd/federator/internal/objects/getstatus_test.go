@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/builtin"
 )
 
 // A policy with a cluster was read from Kubernetes, and only kubectl may change it. So apply accepts the output of get only for a

@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/kinds"
 )
 
 func (c commands) historyCmd() *cobra.Command {

@@ -10,10 +10,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/must"
 )
 
 func TestDiffShowsOnlyWhatApplyWouldChange(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/catalog/policy/maintenance"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/machine/maintenancerun"
-	"github.com/federator/federator/internal/policy/maintenance"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/machine/maintenancerun"
 )
 
 func (c commands) maintenanceCmd() *cobra.Command {

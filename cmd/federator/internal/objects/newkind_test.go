@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/test/kindtest"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/kindtest"
 )
 
 func cachePolicy(service, seconds string) string {

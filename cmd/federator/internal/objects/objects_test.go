@@ -13,13 +13,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/kinds"
-	"github.com/federator/federator/internal/rollout"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/must"
 )
 
 // document returns a YAML document. name is NAME or NAMESPACE/NAME.

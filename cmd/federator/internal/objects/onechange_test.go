@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/test/must"
-	"github.com/federator/federator/internal/wiring/builtin"
+	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/must"
 )
 
 // batchProtocol is the first Raft protocol that writes several objects as one change.

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/kinds"
+	"github.com/federator/federator/kinds"
 )
 
 func (c commands) validateCmd() *cobra.Command {

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // Count formats a number.

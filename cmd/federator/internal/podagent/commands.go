@@ -1,5 +1,5 @@
 // Package podagent implements the commands that run in an injected pod, next to Envoy. Package
-// internal/sidecar/inject describes the containers.
+// mesh/inject describes the containers.
 package podagent
 
 import (

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/dataplane/sidecar"
 )
 
 // dialProgram connects to the pod's own program. The socket's priority tells the capture rules not to redirect it to Envoy.

@@ -22,7 +22,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/internal/sidecar/inject"
+	"github.com/federator/federator/mesh/inject"
 )
 
 // The kubelet follows at most maxRedirects, and reads at most maxBody bytes of a response.

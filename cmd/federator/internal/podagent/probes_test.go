@@ -20,8 +20,8 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/test/leaks"
+	"github.com/federator/federator/mesh/inject"
+	"github.com/federator/federator/test/support/leaks"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }

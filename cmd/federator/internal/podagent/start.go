@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/sidecar/capture"
+	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/mesh/capture"
 	"github.com/federator/federator/peering/svid"
 )
 

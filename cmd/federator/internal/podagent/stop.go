@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/internal/sidecar/sockets"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/mesh/sockets"
 )
 
 const (

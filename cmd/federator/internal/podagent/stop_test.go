@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/federator/federator/internal/dataplane/sidecar"
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/sidecar/sockets"
+	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/mesh/inject"
+	"github.com/federator/federator/mesh/sockets"
 )
 
 // The program has a socket for 10 seconds. Envoy then needs until second 50 to send the rest of its data. That takes longer than

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/dataplane/sidecar"
+	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/internal/wait"
 )
 

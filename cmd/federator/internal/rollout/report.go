@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/policy/canary"
-	"github.com/federator/federator/internal/ui/reportpage"
+	"github.com/federator/federator/failover/reportpage"
 )
 
 //go:embed page.html

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/internal/policy/canary"
+	"github.com/federator/federator/catalog/policy/canary"
 )
 
 // Each case expects a part of the spec's JSON, or a part of the error. The default interval is two minutes, a percentage must be at

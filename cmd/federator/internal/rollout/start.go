@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/drill"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
 	"github.com/federator/federator/internal/api/rolloutpb"
-	"github.com/federator/federator/internal/policy/canary"
 )
 
 // specFlags are the flags that describe a rollout, for "rollout plan" and "rollout start".

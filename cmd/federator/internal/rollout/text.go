@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/internal/api/rolloutpb"
-	"github.com/federator/federator/internal/policy/canary"
 )
 
 func describe(r *canary.Rollout) string {

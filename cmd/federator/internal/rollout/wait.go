@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
-	"github.com/federator/federator/internal/policy/canary"
 	"github.com/federator/federator/internal/wait"
 )
 

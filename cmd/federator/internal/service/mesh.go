@@ -15,16 +15,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
-	"github.com/federator/federator/internal/sidecar/inject"
-	"github.com/federator/federator/internal/sidecar/podpatch"
-	"github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
-	"github.com/federator/federator/kube/link"
+	"github.com/federator/federator/mesh/inject"
+	"github.com/federator/federator/mesh/podpatch"
+	"github.com/federator/federator/xds/translate/envoy"
 )
 
 const envoyImage = inject.DefaultEnvoyImage
@@ -177,7 +177,7 @@ func (a *app) mesh(ctx context.Context, cluster *laptop.Cluster, w *podpatch.Wor
 		if offer.Ports != "" { // empty means that all ports of the Service can require mTLS
 			ports = "--port " + offer.Ports
 		}
-		fmt.Fprintf(a.Out, "%s offers mTLS here. Once its callers and all clusters have rolled out:\n  %s\n", offer.Service, link.Command(cluster, "mtls require "+offer.Service, ports))
+		fmt.Fprintf(a.Out, "%s offers mTLS here. Once its callers and all clusters have rolled out:\n  %s\n", offer.Service, install.Command(cluster, "mtls require "+offer.Service, ports))
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/sidecar/podpatch"
+	"github.com/federator/federator/mesh/podpatch"
 )
 
 // checkInjectFlags refuses the flags that describe another kind of change than --inject.

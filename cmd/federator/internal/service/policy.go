@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/locality/policyfile"
-	"github.com/federator/federator/peering/pb"
 )
 
 func (a *app) policyCmd() *cobra.Command {

@@ -3,7 +3,7 @@ package service
 import (
 	"testing"
 
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // A lane is a port on a local gateway that forwards to another network. At most two are listed.

@@ -18,8 +18,8 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/routespb"
-	"github.com/federator/federator/peering/pb"
 )
 
 // addRequestFlags adds the flags that describe a request to "federator resolve", and wraps its RunE to handle them and URLs.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/routespb"
-	"github.com/federator/federator/peering/pb"
 )
 
 // explainURL implements "federator resolve URL": it explains what the ingress gateways do with a request for the URL.

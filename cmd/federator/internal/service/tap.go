@@ -20,8 +20,8 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/tappb"
-	"github.com/federator/federator/internal/signals"
-	"github.com/federator/federator/internal/telemetry/tap"
+	"github.com/federator/federator/signals"
+	"github.com/federator/federator/telemetry/tap"
 )
 
 func (a *app) tapCmd() *cobra.Command {

@@ -11,12 +11,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
+	"github.com/federator/federator/dns/counter"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/lookupspb"
-	"github.com/federator/federator/internal/lookups/counter"
 )
 
 // topLookups implements "top --lookups".

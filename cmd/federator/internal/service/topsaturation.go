@@ -9,7 +9,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/signals"
 )
 
 // saturationBy is the default grouping of --saturation. It omits "region", because one circuit breaker covers all regions.

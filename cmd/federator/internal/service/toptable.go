@@ -9,7 +9,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/internal/signals"
+	"github.com/federator/federator/signals"
 )
 
 // topColumn is a field that "top --by" accepts.

@@ -11,14 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/xds/relay"
-	"github.com/federator/federator/internal/xds/summary"
-	"github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/xds/relay"
+	"github.com/federator/federator/xds/summary"
+	"github.com/federator/federator/xds/translate/envoy"
 )
 
 // defaultRelay is the address of "xds relay", which adds the client certificate for the gRPC libraries of Java and Node.

@@ -12,13 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/bootstrap"
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/federation/catalog"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/xds/translate/envoy"
-	"github.com/federator/federator/peering/pb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/xds/translate/envoy"
 )
 
 // bootstrapFlags describe an xDS client, for "xds bootstrap" and "mesh".

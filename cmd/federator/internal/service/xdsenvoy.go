@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/bootstrap"
-	"github.com/federator/federator/internal/dataplane/envoyprocess"
+	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/envoy"
 )
 
 // envoyFlags are the flags of "xds bootstrap --envoy".

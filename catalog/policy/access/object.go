@@ -1,0 +1,236 @@
+package access
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"github.com/federator/federator/catalog/policy/precedence"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/brief"
+)
+
+// maxInvalid limits the reason for which a policy is invalid, in characters.
+const maxInvalid = 500
+
+// Object is a decoded policy. It is never changed.
+type Object struct {
+	traffic.Origin
+	// Policy is valid. For a cluster's MTLSPolicy it allows the callers that the policy lists.
+	Policy Policy
+	// MTLS is set for a cluster's MTLSPolicy.
+	MTLS *StoredMTLS
+	// Default is set for the access section of a FederationPolicy.
+	Default *precedence.Reach
+	// Invalid says what is wrong with the object, which then denies every request to its targets.
+	Invalid string
+}
+
+// Decode reads a stored object. It cannot fail, because an unreadable policy must still deny.
+func Decode(origin traffic.Origin, spec []byte) *Object {
+	if origin.Kind == MTLSPolicy {
+		return decodeMTLS(origin, spec)
+	}
+	var stored Stored
+	err := unmarshal(origin, spec, &stored)
+	invalid := cmp.Or(stored.Invalid, firstProblem(err, stored.Validate()))
+	if invalid == "" {
+		return &Object{Origin: origin, Policy: stored.Policy}
+	}
+	return &Object{Origin: origin, Policy: Unusable(stored.Policy, invalid).Policy, Invalid: brief.Characters(invalid, maxInvalid)}
+}
+
+func decodeMTLS(origin traffic.Origin, spec []byte) *Object {
+	o := &Object{Origin: origin, MTLS: &StoredMTLS{}}
+	err := unmarshal(origin, spec, o.MTLS)
+	if err != nil {
+		o.MTLS = &StoredMTLS{Required: true, ServerIdentities: o.MTLS.ServerIdentities, ServerPorts: o.MTLS.ServerPorts, Removed: o.MTLS.Removed}
+	}
+	o.Invalid = brief.Characters(cmp.Or(o.MTLS.Invalid, firstProblem(err, (&MTLS{Callers: o.MTLS.Callers}).Validate())), maxInvalid)
+	o.Policy = Policy{TargetRefs: []TargetRef{{Kind: "Service", Name: origin.Name}}, DefaultDeny: o.Invalid != ""}
+	if o.Invalid == "" && o.MTLS.Required && o.MTLS.Callers != nil {
+		o.Policy.Allow = []Rule{{Name: "callers", Callers: o.MTLS.Callers}}
+	}
+	return o
+}
+
+// unmarshal rejects unknown fields, because ignoring a condition would widen an allow rule.
+func unmarshal[T any](origin traffic.Origin, spec []byte, into *T) error {
+	decoder := json.NewDecoder(bytes.NewReader(spec))
+	decoder.DisallowUnknownFields()
+	if origin.Cluster == "" {
+		return decoder.Decode(into)
+	}
+	var wrapped traffic.FromCluster[T]
+	err := decoder.Decode(&wrapped)
+	*into = wrapped.Spec
+	return err
+}
+
+func firstProblem(decoding error, validation []error) string {
+	switch {
+	case decoding != nil:
+		return "cannot decode the policy: " + decoding.Error()
+	case len(validation) > 0:
+		return validation[0].Error()
+	}
+	return ""
+}
+
+// Targets reports whether the object governs a service.
+func (o *Object) Targets(service traffic.Name) bool {
+	if o.Default != nil {
+		return !slices.Contains(o.Default.ExceptNamespaces, service.Namespace)
+	}
+	refs := o.Policy.TargetRefs
+	return o.Namespace == service.Namespace && (refs == nil || slices.ContainsFunc(refs, func(t TargetRef) bool { return t.Name == service.Name }))
+}
+
+// AppliesIn reports whether the object governs any server in a region.
+func (o *Object) AppliesIn(region string) bool {
+	return o.Default == nil || o.Default.Covers(region, "")
+}
+
+// restricts reports whether the object makes its layer deny what no allow rule matches.
+func (o *Object) restricts() bool { return o.Policy.DefaultDeny || o.Policy.Allow != nil }
+
+// Set holds the objects that are in effect. It is never changed. A nil Set is empty.
+type Set struct {
+	all         []*Object
+	byNamespace map[string][]*Object
+	defaults    []*Object
+}
+
+// NewSet returns the set of the objects, or nil if there are none.
+func NewSet(objects []*Object) *Set {
+	if len(objects) == 0 {
+		return nil
+	}
+	s := &Set{byNamespace: map[string][]*Object{}}
+	for _, o := range slices.SortedFunc(slices.Values(objects), func(a, b *Object) int { return a.Compare(b.Origin) }) {
+		if o.Default != nil {
+			s.defaults = append(s.defaults, o)
+			continue
+		}
+		s.all = append(s.all, o)
+		s.byNamespace[o.Namespace] = append(s.byNamespace[o.Namespace], o)
+	}
+	return s
+}
+
+// All returns the objects other than the defaults, ordered by origin. The caller must not change the slice.
+func (s *Set) All() []*Object {
+	if s == nil {
+		return nil
+	}
+	return s.all
+}
+
+// For returns the objects of all sources that govern a service, ordered by origin. The defaults of all regions come last.
+func (s *Set) For(service traffic.Name) (objects []*Object) {
+	if s == nil {
+		return nil
+	}
+	for _, candidates := range [...][]*Object{s.byNamespace[service.Namespace], s.defaults} {
+		for _, o := range candidates {
+			if o.Targets(service) {
+				objects = append(objects, o)
+			}
+		}
+	}
+	return objects
+}
+
+// HasDefault reports whether a default of the federation governs a scope, even as a dry run.
+func (s *Set) HasDefault(scope Scope) bool { return len(s.defaultsOf(scope, true)) > 0 }
+
+func (s *Set) defaultsOf(scope Scope, withDryRun bool) (found layer) {
+	if s == nil {
+		return nil
+	}
+	for _, o := range s.defaults {
+		if o.Default.Covers(scope.Region, scope.Service.Namespace) && (withDryRun || !o.Policy.DryRun) {
+			found = append(found, o)
+		}
+	}
+	return found
+}
+
+// Scope is one port of a service on which a server receives requests.
+type Scope struct {
+	Service traffic.Name
+	Port    Port
+	// Region is that of the server.
+	Region string
+	// Clusters are those that the server may belong to. Their policies apply with the admins'.
+	Clusters []string
+}
+
+// layer holds the objects whose allow rules add up.
+type layer []*Object
+
+// layers returns the layers that govern a scope, that of the admins first.
+func (s *Set) layers(scope Scope, withDryRun bool) (layers []layer) {
+	objects := s.For(scope.Service)
+	for _, cluster := range append([]string{""}, scope.Clusters...) {
+		for _, kind := range [...]traffic.Kind{AccessPolicy, MTLSPolicy} {
+			l := slices.DeleteFunc(slices.Clone(objects), func(o *Object) bool {
+				return o.Cluster != cluster || o.Kind != kind || o.Policy.DryRun && !withDryRun || !o.restricts() && o.Policy.Deny == nil
+			})
+			if len(l) > 0 {
+				layers = append(layers, l)
+			}
+		}
+	}
+	defaults := s.defaultsOf(scope, withDryRun)
+	if len(defaults) == 0 {
+		return layers
+	}
+	var allowLists, others []layer
+	for _, l := range layers {
+		if l[0].Kind == AccessPolicy && slices.ContainsFunc(l, (*Object).restricts) {
+			allowLists = append(allowLists, l)
+		} else {
+			others = append(others, l)
+		}
+	}
+	return append(precedence.AllowLists(allowLists, defaults, func(o *Object) precedence.Level { return o.Default.Level() }), others...)
+}
+
+// LimitsCallers reports whether an enforced AccessPolicy treats the callers of a service's servers in a
+// cluster differently.
+func (s *Set) LimitsCallers(service traffic.Name, cluster string) bool {
+	return slices.ContainsFunc(s.For(service), func(o *Object) bool {
+		applies := o.Default != nil || o.Kind == AccessPolicy && (o.Cluster == "" || o.Cluster == cluster)
+		return applies && !o.Policy.DryRun && slices.ContainsFunc(slices.Concat(o.Policy.Allow, o.Policy.Deny), func(r Rule) bool {
+			return r.ExceptCallers != nil || r.Callers != nil && !slices.Contains(r.Callers, "*")
+		})
+	})
+}
+
+// Pending is the reason of a cluster's MTLSPolicy whose service cannot use mTLS yet.
+const Pending traffic.Reason = "Pending"
+
+// The reasons of warnings.
+const (
+	// MTLSNotRequired means that a port accepts plaintext, so its servers cannot identify callers.
+	MTLSNotRequired traffic.Reason = "MTLSNotRequired"
+	// UndeclaredProtocol means that HTTP conditions apply to a port that may not carry HTTP.
+	UndeclaredProtocol traffic.Reason = "UndeclaredProtocol"
+	// RuleNotApplied means that a rule, or an entry of it, has no effect on a service.
+	RuleNotApplied traffic.Reason = "RuleNotApplied"
+)
+
+// Status says what became of an AccessPolicy, or of a cluster's MTLSPolicy.
+type Status struct {
+	Origin traffic.Origin `json:"origin"`
+	// Acceptance has the reason Accepted, UnsupportedValue for an invalid policy (which denies),
+	// NotAllowed, TargetNotFound if none of its services is exported, or [Pending].
+	Acceptance traffic.Condition `json:"acceptance"`
+	DryRun     bool              `json:"dryRun,omitempty"`
+	// Services are the exported services that the policy governs.
+	Services []traffic.Name `json:"services,omitempty"`
+	// Warnings say where the policy does not do what it seems to.
+	Warnings []traffic.Condition `json:"warnings,omitempty"`
+}

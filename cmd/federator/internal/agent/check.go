@@ -1,0 +1,310 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/cmd/federator/internal/connect"
+	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/install"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/signals/health"
+)
+
+func (a *app) checkCmd() *cobra.Command {
+	var verbose bool
+	var patience time.Duration
+	var probing probeFlags
+	cmd := &cobra.Command{
+		Use: "check", Short: "Diagnose problems and suggest fixes",
+		Args: usage.Args(cobra.NoArgs),
+		Long: `Diagnose problems and suggest a fix for each. The exit code is 3 if there is a warning
+or an error. Any replica will do, because it also asks the others in its region.
+
+With --context, the command also checks the Kubernetes side: the installation, the pods,
+the cluster's DNS and your permissions. Repeat --context to check several clusters.
+
+With --probe, a replica of each region also queries the replicas' DNS addresses, and connects
+to the ports that its clients use now or after a failover: at most 500 ports, 50 a second,
+and each once in 10 seconds. It sends no data. This requires the role operator. A service
+opts out with skipProbes in its ResolutionPolicy.
+
+With --probe and --context, pods try real calls instead. In a temporary namespace of each
+cluster, a pod resolves a clusterset name and calls a service in every given cluster. Where
+sidecars are enabled, an injected pod does the same over mTLS. The first step that fails is
+reported.`,
+		Example: "  federator check --wait 2m\n  federator check --probe\n  federator check --context us-west --context eu-central --probe",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := probing.validate(cmd.Flags(), a.Connection.Contexts); err != nil {
+				return err
+			}
+			if patience < 0 {
+				return usage.Errorf("--wait %s: expected a time such as 2m", patience)
+			}
+			found, err := untilClean(cmd.Context(), patience, func() (*pb.CheckResponse, error) {
+				if len(a.Connection.Contexts) > 0 {
+					return a.checkClusters(cmd, probing)
+				}
+				found, err := a.checkReplica(cmd.Context())
+				if err == nil && probing.enabled {
+					err = a.probeFromReplicas(cmd.Context(), probing, found)
+				}
+				return found, err
+			})
+			if err != nil {
+				return err
+			}
+			return a.printProblems(found, verbose)
+		},
+	}
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show effects in full, and list each check: passed (✓), a warning (!), an error (✗) or skipped (-)")
+	cmd.Flags().DurationVar(&patience, "wait", 0, "check again for up to this long, until there is no warning or error, and print the last result")
+	probing.register(cmd.Flags())
+	return cmd
+}
+
+// untilClean repeats a check while it finds problems or reaches no agent, until patience has passed. It returns the last result.
+func untilClean(ctx context.Context, patience time.Duration, check func() (*pb.CheckResponse, error)) (*pb.CheckResponse, error) {
+	for end := time.Now().Add(patience); ; {
+		found, err := check()
+		mayImprove := errors.Is(err, connect.ErrUnreachable) || err == nil && !isClean(found)
+		if !mayImprove || !time.Now().Before(end) || !wait.For(ctx, min(time.Second, time.Until(end))) {
+			return found, err
+		}
+	}
+}
+
+func isClean(found *pb.CheckResponse) bool {
+	return !slices.ContainsFunc(found.GetProblems(), func(p *pb.Problem) bool { return p.GetSeverity() != "info" })
+}
+
+func (a *app) checkReplica(ctx context.Context) (found *pb.CheckResponse, err error) {
+	err = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) (err error) {
+		found, err = agent.Check(ctx, &pb.CheckRequest{})
+		return err
+	})
+	return found, err
+}
+
+// printProblems prints the findings. It returns an error if there is a warning or an error.
+func (a *app) printProblems(found *pb.CheckResponse, verbose bool) error {
+	if err := a.Print(found, func(p *output.Printer) { showProblems(p, found, verbose) }); err != nil {
+		return err
+	}
+	if !isClean(found) {
+		return cli.ErrProblems
+	}
+	return nil
+}
+
+// checkClusters checks each cluster of --context, and adds the findings of a replica there.
+func (a *app) checkClusters(cmd *cobra.Command, probing probeFlags) (*pb.CheckResponse, error) {
+	all := &pb.CheckResponse{Checked: install.Checked()}
+	var clusters []*laptop.Cluster
+	for _, name := range a.Connection.Contexts {
+		cluster, err := kubecontext.Open(&a.Connection, name)
+		if err != nil {
+			return nil, err
+		}
+		clusters = append(clusters, cluster)
+		found := a.checkCluster(cmd.Context(), cluster)
+		for _, p := range found.GetProblems() {
+			AddContext(cmd.Root(), name, a.Connection.Namespace, p)
+		}
+		all.Problems = append(all.Problems, found.GetProblems()...)
+		addHealth(all, found)
+		for _, c := range found.GetChecked() {
+			if !slices.Contains(all.Checked, c) {
+				all.Checked = append(all.Checked, c)
+			}
+		}
+	}
+	if probing.enabled {
+		if err := a.runProbe(cmd.Context(), clusters, probing.Options, all); err != nil {
+			return nil, err
+		}
+	}
+	sortProblems(all)
+	return all, nil
+}
+
+func sortProblems(all *pb.CheckResponse) {
+	slices.SortStableFunc(all.Problems, func(x, y *pb.Problem) int {
+		return cmp.Compare(health.Rank(x.GetSeverity(), x.GetCode()), health.Rank(y.GetSeverity(), y.GetCode()))
+	})
+	all.Problems = health.CausesFirst(all.Problems)
+}
+
+// checkCluster checks one cluster. If no replica answers, that is reported as a finding.
+func (a *app) checkCluster(ctx context.Context, cluster *laptop.Cluster) *pb.CheckResponse {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	facts := install.Look(ctx, cluster, install.ToAsk)
+	var fromReplica *pb.CheckResponse
+	if facts.Agent != nil { // a replica has answered; otherwise facts.Silent says why none has
+		var err error
+		if fromReplica, err = checkAtReplica(ctx, cluster); err != nil { // the replica stopped meanwhile
+			facts.Agent, facts.Silent = nil, a.Connection.Explain(err).Error()
+		}
+	}
+	facts.AdaptAdvice(fromReplica.GetProblems())
+	return &pb.CheckResponse{
+		Problems: append(install.Examine(&facts), fromReplica.GetProblems()...), Checked: fromReplica.GetChecked(),
+		Health: fromReplica.GetHealth(), HealthReasons: fromReplica.GetHealthReasons(),
+	}
+}
+
+func checkAtReplica(ctx context.Context, cluster *laptop.Cluster) (*pb.CheckResponse, error) {
+	agent, err := cluster.Agent(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer agent.Close()
+	return pb.NewOperatorClient(agent).Check(ctx, &pb.CheckRequest{})
+}
+
+// showProblems lists the findings, then with verbose the checks and their status marks, and last a summary.
+func showProblems(p *output.Printer, found *pb.CheckResponse, verbose bool) {
+	count := map[string]int{}
+	for _, problem := range found.GetProblems() {
+		count[problem.GetSeverity()]++
+	}
+	for _, group := range health.ByCause(found.GetProblems()) {
+		showProblem(p, "", group.Cause)
+		showEffects(p, group.Effects, verbose)
+		p.Gap()
+	}
+	if verbose {
+		for _, check := range found.GetChecked() {
+			p.Line("%s %s", markOf(check, found.GetProblems()), check)
+		}
+		p.Gap()
+	}
+	var counts []string
+	for _, severity := range severities() {
+		n := count[severity]
+		if n > 1 && severity != "info" {
+			severity += "s"
+		}
+		if n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", n, severity))
+		}
+	}
+	noProblemsText := showHealth(p, found)
+	p.Line("%s", cmp.Or(strings.Join(counts, ", "), noProblemsText))
+}
+
+func showProblem(p *output.Printer, indent string, problem *pb.Problem) {
+	p.Line("%s%s: %s", indent, strings.ToUpper(problem.GetSeverity()), health.Label(problem))
+	for _, part := range []struct{ name, text string }{
+		{"expected", problem.GetExpected()}, {"found", problem.GetFound()},
+		{"seen by", seenBy(problem.GetReplicas())},
+		{"since", output.Time(problem.GetSince())}, {"do", problem.GetAction()},
+	} {
+		if part.text != "" {
+			p.Line("%s  %s:\t%s", indent, part.name, strings.ReplaceAll(part.text, "\n", "\n  \t"))
+		}
+	}
+}
+
+// showEffects lists the effects of a problem. The fix belongs at the cause, so only verbose shows their own advice.
+func showEffects(p *output.Printer, effects []*pb.Problem, verbose bool) {
+	if len(effects) > 0 {
+		p.Line("  this has probably caused:")
+	}
+	for _, effect := range effects {
+		if verbose {
+			showProblem(p, "    ", effect)
+		} else {
+			p.Line("    %s: %s: %s", strings.ToUpper(effect.GetSeverity()), health.Label(effect), strings.Join(strings.Fields(effect.GetFound()), " "))
+		}
+	}
+}
+
+// showHealth prints the health, with those of its reasons that are not listed as problems.
+// It returns the last line of the output for the case that no problem was found.
+func showHealth(p *output.Printer, found *pb.CheckResponse) (noProblemsText string) {
+	if found.GetHealth() == "" || found.GetHealth() == "healthy" {
+		return "all is well"
+	}
+	p.Line("health: %s", found.GetHealth())
+	for _, reason := range found.GetHealthReasons() {
+		isListed := func(problem *pb.Problem) bool { return strings.HasSuffix(reason, ": "+problem.GetFound()) }
+		if !slices.ContainsFunc(found.GetProblems(), isListed) {
+			p.Line("  %s", reason)
+		}
+	}
+	if found.GetHealth() == "unknown" {
+		return "no problems"
+	}
+	// Bad health without a problem means that an endpoint failed after the checks ran, or that the agent is an older release.
+	return "to see which endpoints fail, run: federator endpoints NAMESPACE/NAME"
+}
+
+// addHealth merges the health and the problems of one cluster into all. The worst health wins.
+func addHealth(all, found *pb.CheckResponse) {
+	healthBySeverity := map[string]string{"error": "unhealthy", "warning": "degraded"}
+	levels := []string{all.GetHealth(), found.GetHealth()}
+	for _, p := range found.GetProblems() {
+		levels = append(levels, healthBySeverity[p.GetSeverity()])
+	}
+	order := []string{"", "healthy", "unknown", "degraded", "unhealthy"}
+	all.Health = slices.MaxFunc(levels, func(a, b string) int { return cmp.Compare(slices.Index(order, a), slices.Index(order, b)) })
+	for _, reason := range found.GetHealthReasons() {
+		if !slices.Contains(all.HealthReasons, reason) {
+			all.HealthReasons = append(all.HealthReasons, reason)
+		}
+	}
+}
+
+// seenBy formats the replicas that found a problem. The agent names none if all replicas found it.
+func seenBy(replicas []string) string {
+	switch len(replicas) {
+	case 0:
+		return ""
+	case 1:
+		return "replica " + replicas[0]
+	}
+	return "replicas " + strings.Join(replicas, ", ")
+}
+
+// severities lists the severities of problems, the worst first.
+func severities() []string { return []string{"error", "warning", "info"} }
+
+// markOf returns the status mark of a check, from its most severe finding.
+// A check without findings has passed, unless the problem of another check shows that it may not have run.
+func markOf(check string, problems []*pb.Problem) string {
+	marks := map[string]string{"error": output.MarkBad, "warning": output.MarkWarn}
+	maybeSkipped := false
+	bySeverity := func(x, y *pb.Problem) int {
+		return cmp.Compare(slices.Index(severities(), x.GetSeverity()), slices.Index(severities(), y.GetSeverity()))
+	}
+	for _, p := range slices.SortedStableFunc(slices.Values(problems), bySeverity) {
+		if p.GetCheck() == check {
+			if p.GetSeverity() == "info" && slices.Contains([]string{"replica-unchecked", "dns-off"}, p.GetCode()) {
+				return output.MarkSkipped // the finding reports a skipped check
+			}
+			return cmp.Or(marks[p.GetSeverity()], output.MarkGood)
+		}
+		// A 0.1 agent does not say which check a problem belongs to. The checks of a cluster are
+		// skipped if its API server is unreachable or federator is not installed.
+		clusterUnusable := slices.Contains([]string{"api-unreachable", "not-installed", "other-namespace"}, p.GetCode())
+		maybeSkipped = maybeSkipped || p.GetCheck() == "" || clusterUnusable && slices.Contains(install.Checked(), check)
+	}
+	if maybeSkipped {
+		return output.MarkSkipped
+	}
+	return output.MarkGood
+}

@@ -1,0 +1,101 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/api/regionpb"
+)
+
+func (a *app) regionCmd() *cobra.Command {
+	cmd := usage.Parent("region", "List, trust, delete and recover regions, and move their leadership")
+	cmd.AddCommand(a.regionListCmd(), a.regionTrustCmd(), a.regionTransferCmd(), a.regionRemoveCmd(), a.regionRecoverCmd())
+	return cmd
+}
+
+func (a *app) regionListCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the regions and their reachability", Args: usage.Args(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
+				status, err := agent.Status(ctx, &pb.StatusRequest{})
+				if err != nil {
+					return err
+				}
+				return a.printRegions(status)
+			})
+		},
+	}
+}
+
+func (a *app) printRegions(status *pb.StatusResponse) (err error) {
+	if !a.MachineReadable() {
+		return a.Print(status, func(p *output.Printer) { showRegions(p, status.GetRegions()) })
+	}
+	regions := make([]json.RawMessage, len(status.GetRegions()))
+	for i, r := range status.GetRegions() {
+		if regions[i], err = output.MessageJSON(r); err != nil {
+			return err
+		}
+	}
+	return a.PrintData(map[string]any{"regions": regions})
+}
+
+func (a *app) regionRemoveCmd() *cobra.Command {
+	request := &pb.RemoveRegionRequest{}
+	cmd := a.Ask("delete REGION", "Permanently remove a region from the federation", cobra.ExactArgs(1),
+		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
+			request.Region = args[0]
+			r, err := agent.RemoveRegion(ctx, request)
+			return r, output.Line("region %s, epoch %d, is removed", r.GetRegion().GetName(), r.GetRegion().GetEpoch()), err
+		})
+	cmd.Long = `Permanently remove a region from the federation. To return, it must join again.
+
+A majority of the other regions must approve. A region approves automatically while it
+cannot reach REGION, or for one hour after an admin runs this command there with --force.`
+	cmd.Flags().BoolVar(&request.Force, "force", false, "approve even if REGION still answers; in the authority region, also proceed without unreachable regions")
+	var yes bool
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation on a terminal")
+	cmd.PreRunE = func(_ *cobra.Command, args []string) error {
+		if !cli.IsTerminal(a.In) {
+			return nil
+		}
+		return a.Confirm(yes, "Permanently remove region "+args[0]+"? To return, it must join again with empty data directories.")
+	}
+	return cmd
+}
+
+func (a *app) regionTransferCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "transfer-leadership [REPLICA]", Short: "Make another voter the Raft leader of this region", Args: usage.Args(cobra.MaximumNArgs(1)),
+		Long: `Make another voter the Raft leader of the connected replica's region, for example before
+maintenance of the leader's machine. The command returns when the new leader accepts writes.
+
+Without REPLICA, it chooses a working voter, and avoids the connected replica.`,
+		Example: "  federator region transfer-leadership\n  federator region transfer-leadership west-b",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := &regionpb.TransferRequest{}
+			if len(args) == 1 {
+				request.To = args[0]
+			}
+			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+				r, err := regionpb.NewLeadershipClient(conn).Transfer(ctx, request)
+				if err != nil {
+					return err
+				}
+				if r.GetLeader() == r.GetPreviousLeader() {
+					return a.Print(r, output.Line("replica %s already leads region %s", r.GetLeader(), r.GetRegion()))
+				}
+				return a.Print(r, output.Line("replica %s now leads region %s, in place of %s", r.GetLeader(), r.GetRegion(), r.GetPreviousLeader()))
+			})
+		},
+	}
+}

@@ -1,0 +1,231 @@
+package demand
+
+import (
+	"context"
+	"io"
+	"iter"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/demandpb"
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	pollEvery      = time.Second
+	retryAfter     = 2 * time.Second
+	requestTimeout = 3 * time.Second
+	// collectFor is how long the answers to one round of polls are collected. Each change of the catalog makes DNS and xDS resolve
+	// the service again, so a change for each region's answer would cost a replica the square of the number of regions.
+	collectFor = 300 * time.Millisecond
+	// siblingTimeout keeps a replica that hangs from delaying the rates of the others.
+	siblingTimeout = 900 * time.Millisecond
+)
+
+// Members lists the replicas of the federation.
+type Members interface {
+	Siblings() []catalog.Replica
+	Others() []string
+	Of(region string) []catalog.Replica
+}
+
+// Config is what an [Exchange] works with.
+type Config struct {
+	Region  string
+	Catalog *catalog.Catalog
+	Members Members
+	// Dial opens a dedicated connection, because polling a replica that is down would keep a shared one in backoff.
+	Dial func(context.Context, catalog.Replica) (grpc.ClientConnInterface, io.Closer, error)
+	// LookedUp returns the services that were looked up in the region since a time, with the regions of those clients.
+	LookedUp func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string
+	// Query returns the single value of a query on a named Prometheus server.
+	Query func(ctx context.Context, server, query string) (float64, error)
+}
+
+// Exchange measures the demand of a replica's clients, and copies that of all regions into its catalog.
+type Exchange struct {
+	Config
+	demandpb.UnimplementedDemandServer
+	meter *meter
+	table *table
+	// needed is true while a policy declares a capacity.
+	needed atomic.Bool
+	// isFirst is true once it is known that no other replica has a copy of this region's demand.
+	isFirst atomic.Bool
+
+	mu          sync.Mutex
+	publication *publication // nil unless this replica leads its region
+}
+
+// NewExchange returns an exchange, which does nothing until its [Exchange.Feature] runs.
+func NewExchange(c Config) *Exchange {
+	return &Exchange{Config: c, meter: newMeter(time.Now()), table: newTable(c.Catalog.SetDemand)}
+}
+
+// Feature returns what a replica runs and serves for demand.
+func (x *Exchange) Feature() feature.Feature {
+	return feature.Feature{
+		Run:      []func(context.Context) error{x.run},
+		Lead:     x.lead,
+		Register: func(s grpc.ServiceRegistrar) { demandpb.RegisterDemandServer(s, x) },
+	}
+}
+
+// Load counts the requests of one load report to one destination.
+type Load struct {
+	// Version is the backend that served on behalf of Service, or else Service itself.
+	Service, Version catalog.ServiceName
+	Requests         uint64
+	// Period is the time that the report covers, and Overlap the part of it before the client's previous report arrived.
+	Period, Overlap time.Duration
+}
+
+// Count adds the load report of one of this replica's clients.
+func (x *Exchange) Count(client catalog.Locality, loads iter.Seq[Load]) {
+	if !x.needed.Load() {
+		return
+	}
+	cond, now := x.Catalog.Conditions(), time.Now()
+	client = knownLocality(cond, client)
+	for l := range loads {
+		if policy, _ := cond.Policy(l.Service); policy.Capacity == nil {
+			continue
+		}
+		k := key{service: l.Service, client: client}
+		if l.Version != l.Service {
+			k.version = l.Version
+		}
+		x.meter.add(now, k, l.Requests, l.Period, l.Overlap)
+	}
+}
+
+// knownLocality keeps clients from inventing localities. A zone without endpoints is resolved like no zone.
+func knownLocality(cond *catalog.Conditions, at catalog.Locality) catalog.Locality {
+	if _, known := cond.Reach[at.Region]; !known {
+		return catalog.Locality{Region: cond.Region}
+	}
+	if _, known := slices.BinarySearchFunc(cond.Localities, at, catalog.Locality.Compare); !known {
+		at.Zone = ""
+	}
+	return at
+}
+
+// GetMeasured implements [demandpb.DemandServer].
+func (x *Exchange) GetMeasured(context.Context, *demandpb.GetMeasuredRequest) (*demandpb.Rates, error) {
+	services := encoder{}
+	for k, rate := range x.meter.read(time.Now()) {
+		services.add(k, rate, "")
+	}
+	return &demandpb.Rates{Services: services.list()}, nil
+}
+
+// GetPublished implements [demandpb.DemandServer].
+func (x *Exchange) GetPublished(_ context.Context, cursor *demandpb.Cursor) (*demandpb.Published, error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.publication == nil {
+		return nil, status.Error(codes.FailedPrecondition, "this replica does not publish the region's demand; ask the leader")
+	}
+	return x.publication.after(cursor), nil
+}
+
+// run keeps one reader for each region while a policy declares a capacity.
+func (x *Exchange) run(ctx context.Context) error {
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	running := map[string]context.CancelFunc{}
+	var policies map[string]catalog.Policy
+	for ctx.Err() == nil {
+		// The catalog keeps the map until a policy changes.
+		if next := x.Catalog.Conditions().Policies; reflect.ValueOf(next).UnsafePointer() != reflect.ValueOf(policies).UnsafePointer() {
+			policies = next
+			x.needed.Store(declaresCapacity(policies))
+		}
+		var regions []string
+		if x.needed.Load() {
+			regions = append([]string{x.Region}, x.Members.Others()...)
+		}
+		for region, stop := range running {
+			if !slices.Contains(regions, region) {
+				stop()
+				delete(running, region)
+			}
+		}
+		for _, region := range regions {
+			if running[region] == nil {
+				reading, stop := context.WithCancel(ctx)
+				running[region] = stop
+				readers.Go(func() { x.read(reading, region) })
+			}
+		}
+		reach, needed := x.Catalog.Conditions().Reach, map[string]catalog.Reach{}
+		for _, region := range regions {
+			needed[region] = reach[region]
+		}
+		x.table.expire(needed, time.Now())
+		if len(regions) > 0 {
+			wait.For(ctx, collectFor)
+		}
+		x.table.flush()
+		wait.Poll(ctx, pollEvery) // the readers wake up at the same time
+	}
+	return nil
+}
+
+func declaresCapacity(policies map[string]catalog.Policy) bool {
+	for _, p := range policies {
+		if p.Capacity != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// read copies the publication of a region until ctx ends. It finds the leader by asking each replica.
+func (x *Exchange) read(ctx context.Context, region string) {
+	recalled := false
+	for ctx.Err() == nil {
+		replicas := x.Members.Of(region)
+		if region == x.Region {
+			replicas = x.Members.Siblings()
+			x.readFrom(ctx, region, x.GetPublished)
+		}
+		for _, replica := range replicas {
+			conn, closer, err := x.Dial(ctx, replica)
+			if err != nil {
+				continue
+			}
+			client := demandpb.NewDemandClient(conn)
+			x.readFrom(ctx, region, func(ctx context.Context, c *demandpb.Cursor) (*demandpb.Published, error) {
+				return client.GetPublished(ctx, c)
+			})
+			_ = closer.Close()
+		}
+		recalled = recalled || x.table.has(region) || x.recall(ctx, region)
+		wait.For(ctx, retryAfter)
+	}
+}
+
+// readFrom polls one replica until a request fails.
+func (x *Exchange) readFrom(ctx context.Context, region string, get func(context.Context, *demandpb.Cursor) (*demandpb.Published, error)) {
+	for ctx.Err() == nil {
+		one, cancel := context.WithTimeout(ctx, requestTimeout)
+		cursor := x.table.cursor(region)
+		published, err := get(one, cursor)
+		cancel()
+		if err != nil {
+			return
+		}
+		x.table.apply(region, cursor, published, time.Now())
+		wait.Poll(ctx, pollEvery)
+	}
+}

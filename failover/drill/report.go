@@ -1,0 +1,285 @@
+package drill
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drillrun/calljudge"
+	"github.com/federator/federator/internal/brief"
+)
+
+// Verdict says whether a drill met its objective.
+type Verdict string
+
+// The verdicts.
+const (
+	Passed Verdict = "passed"
+	Failed Verdict = "failed"
+	// Open means that the drill is still running, or ended before the objective could be measured.
+	Open Verdict = "open"
+	// Unproven means that a region has not reported its answers, that the drill could not move some traffic, or that no
+	// call of some moved clients is known to have succeeded.
+	Unproven Verdict = "unproven"
+)
+
+// Report is the result of a drill. Each time comes from the clock of the region that recorded it.
+// Durations are strings such as "1m30s".
+//
+// An evacuation shifts traffic out of its scope (the ramp), keeps it away (the hold), and returns it. Its objective is how long
+// after the ramp answers may still point to the scope.
+type Report struct {
+	ID          string            `json:"id"`
+	Kind        catalog.DrillKind `json:"kind"`
+	Scope       string            `json:"scope"`
+	Region      string            `json:"region"` // the region of the scope
+	Fault       string            `json:"fault,omitempty"`
+	Reason      string            `json:"reason,omitempty"`
+	Actor       string            `json:"actor"`
+	Schedule    string            `json:"schedule,omitempty"`
+	Forced      bool              `json:"forced,omitempty"`
+	Coordinator string            `json:"coordinator"`
+	// Shape includes all extensions.
+	Shape     catalog.Shape    `json:"shape"`
+	Objective catalog.Duration `json:"objective,omitempty"`
+	// WatchAfter is set if calls were not judged for the default time after the return.
+	WatchAfter catalog.Duration     `json:"watchAfter,omitempty"`
+	State      catalog.DrillState   `json:"state"`
+	Phase      catalog.DrillPhase   `json:"phase"`
+	Outcome    catalog.DrillOutcome `json:"outcome,omitempty"`
+	Detail     string               `json:"detail,omitempty"`
+	Created    time.Time            `json:"created"`
+	Begun      time.Time            `json:"begun,omitzero"`
+	// Shifted is the end of the ramp, and Deadline is Shifted plus the objective. Restored is when
+	// traffic began to return, and Ended when the drill stopped affecting traffic.
+	Shifted  time.Time `json:"shifted,omitzero"`
+	Deadline time.Time `json:"deadline,omitzero"`
+	Restored time.Time `json:"restored,omitzero"`
+	Ended    time.Time `json:"ended,omitzero"`
+
+	Verdict Verdict `json:"verdict"`
+	// Why explains the verdict, one sentence each.
+	Why     []string       `json:"why"`
+	Totals  Tally          `json:"totals"`
+	Regions []RegionReport `json:"regions"`
+	Events  []Event        `json:"events"`
+	// Made is when the report was generated.
+	Made time.Time `json:"made"`
+}
+
+// Tally counts DNS answers and xDS requests while the drill ran.
+type Tally struct {
+	Lookups uint64 `json:"lookups"`
+	Failed  uint64 `json:"failed"`
+	// Scope counts the answers that pointed to the scope. Late counts those after the deadline and
+	// before traffic began to return.
+	Scope uint64 `json:"scope"`
+	Late  uint64 `json:"late"`
+	// Requests are those that xDS clients reported for the drilled services.
+	Requests catalog.RequestCounts `json:"requests,omitzero"`
+	// TimedRequests counts the requests after the deadline and before traffic began to return.
+	// LateRequests counts those of them that went to the scope.
+	TimedRequests uint64 `json:"timedRequests,omitempty"`
+	LateRequests  uint64 `json:"lateRequests,omitempty"`
+}
+
+// RegionReport is the result of a drill in one region.
+type RegionReport struct {
+	Region string `json:"region"`
+	// Vote is granted, refused or silent.
+	Vote     string             `json:"vote"`
+	Reason   string             `json:"reason,omitempty"`
+	Extended catalog.Duration   `json:"extended,omitempty"`
+	Acks     []catalog.PhaseAck `json:"acks,omitempty"`
+	End      *catalog.DrillEnd  `json:"end,omitempty"`
+
+	Verdict Verdict  `json:"verdict"`
+	Why     []string `json:"why"`
+	Tally   Tally    `json:"tally"`
+	// P50 and P99 are the worst of any bucket while the drill ran.
+	P50 catalog.Duration `json:"p50,omitempty"`
+	P99 catalog.Duration `json:"p99,omitempty"`
+	// Calls is nil unless the region has judged the calls of its clients.
+	Calls *calljudge.Result `json:"calls,omitempty"`
+	// Samples counts the region's answers before, during and after the drill.
+	Samples *catalog.DrillSamples `json:"samples,omitempty"`
+}
+
+// MakeReport reports what happened in a drill.
+func MakeReport(s Story) Report {
+	drill, phases := &s.Drill, s.phaseTimes()
+	r := Report{
+		ID: drill.ID, Kind: drill.Kind, Scope: drill.Scope.String(), Region: drill.Scope.Region, Fault: drill.Fault.Describe(),
+		Reason: drill.Reason, Actor: drill.Actor, Schedule: drill.Schedule, Forced: drill.Forced,
+		Coordinator: drill.Region, Shape: drill.Shape, Objective: drill.Objective, State: drill.State, Phase: drill.Phase,
+		Created: drill.Created, Begun: drill.Begun, Shifted: phases.shifted, Deadline: phases.deadline, Restored: phases.restored,
+		WatchAfter: drill.WatchAfter, Events: s.events(), Made: s.Now,
+	}
+	r.Outcome, r.Detail = s.outcome()
+	if s.over() || drill.End != nil { // End is set as soon as any region asks to end the drill
+		r.Ended = phases.ended
+	}
+	for _, region := range s.regions() {
+		ofRegion := s.region(region, phases)
+		r.Regions = append(r.Regions, ofRegion)
+		r.Totals.add(ofRegion.Tally)
+	}
+	r.Verdict, r.Why = s.verdict(&r)
+	switch unmoved := brief.Most(r.unmoved(), 3); {
+	case r.Verdict == Passed && len(unmoved)+len(r.missingProof()) > 0:
+		r.Verdict, r.Why = Unproven, slices.Concat(unmoved, brief.Most(r.missingProof(), 3), r.caveats())
+	case r.Verdict == Unproven:
+		r.Why = slices.Concat(r.Why, unmoved)
+	case r.Verdict == Passed:
+		r.Why = slices.Concat(r.Why, r.caveats())
+	}
+	return r
+}
+
+func (t *Tally) add(o Tally) {
+	t.Lookups += o.Lookups
+	t.Failed += o.Failed
+	t.Scope += o.Scope
+	t.Late += o.Late
+	t.Requests = t.Requests.Plus(o.Requests)
+	t.TimedRequests += o.TimedRequests
+	t.LateRequests += o.LateRequests
+}
+
+func (s *Story) region(name string, t times) RegionReport {
+	r := RegionReport{Region: name, Vote: "silent", Samples: s.samplesOf(name), Calls: s.Calls[name]}
+	if b := s.Drill.Ballot(name); b != nil {
+		r.Reason, r.Extended, r.Acks, r.End = b.Reason, b.Extended, b.Acks, b.End
+		switch {
+		case b.Granted:
+			r.Vote = "granted"
+		case b.Reason != "":
+			r.Vote = "refused"
+		}
+	}
+	var lastLateAnswer time.Time
+	if r.Samples != nil && !t.begun.IsZero() {
+		lastLateAnswer = r.tally(t)
+		if !s.hasObjective() {
+			r.Tally.TimedRequests, r.Tally.LateRequests = 0, 0
+		}
+		if s.Drill.Kind == catalog.DrillFault {
+			r.Tally.Late = 0 // a fault changes no answer
+		}
+	}
+	r.Verdict, r.Why = s.evaluate(&r, t, lastLateAnswer)
+	return r
+}
+
+// tally counts the answers during the drill, and returns the time of the last late answer.
+func (r *RegionReport) tally(t times) (lastLateAnswer time.Time) {
+	step := time.Duration(r.Samples.Step)
+	for i, b := range r.Samples.Buckets {
+		from := r.Samples.Start.Add(time.Duration(i) * step)
+		to := from.Add(step)
+		if !to.After(t.begun) || !from.Before(t.ended) { // the bucket lies outside the drill
+			continue
+		}
+		r.Tally.add(Tally{Lookups: b.Lookups, Failed: b.Failed, Scope: b.Scope})
+		r.Tally.tallyRequests(b.Requests, from, to, t)
+		r.P50, r.P99 = max(r.P50, b.P50), max(r.P99, b.P99)
+		// Only whole buckets count as late, because the bucket that contains the deadline may hold earlier answers.
+		betweenDeadlineAndReturn := !t.deadline.IsZero() && !from.Before(t.deadline) && !to.After(t.restored)
+		if b.Scope > 0 && betweenDeadlineAndReturn {
+			r.Tally.Late += b.Scope
+			lastLateAnswer = to
+		}
+	}
+	return lastLateAnswer
+}
+
+// evaluate passes or fails one region. why collects the reasons to fail. Worse calls fail even a region that sent no samples.
+func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Verdict, []string) {
+	why := s.worseCalls(r)
+	switch {
+	case t.begun.IsZero():
+		return Open, []string{"the drill did not run"}
+	case !s.over() && s.Drill.End == nil:
+		return Open, []string{"the drill has not ended yet"}
+	case r.Samples == nil && len(why) == 0 && s.Now.Sub(t.ended) < s.Drill.WatchTime():
+		return Unproven, []string{"the region has not reported its answers yet, and may still be judging the calls after the return"}
+	case r.Samples == nil && len(why) == 0:
+		return Unproven, []string{"the region has not reported its answers"}
+	}
+	if r.Tally.Failed > 0 {
+		why = append(why, brief.Count(int(r.Tally.Failed), "lookup")+" failed")
+	}
+	if s.hasObjective() && r.Tally.Late > 0 {
+		why = append(why, fmt.Sprintf("%s still pointed to %s after the objective of %s; the last one came %s after the ramp",
+			brief.Count(int(r.Tally.Late), "answer"), s.Drill.Scope, time.Duration(s.Drill.Objective), brief.About(lastLateAnswer.Sub(t.shifted))))
+	}
+	if s.hasObjective() && r.Tally.tooManyLateRequests() {
+		why = append(why, fmt.Sprintf("%d of %d xDS requests still went to %s after the objective of %s",
+			r.Tally.LateRequests, r.Tally.TimedRequests, s.Drill.Scope, time.Duration(s.Drill.Objective)))
+	}
+	deadlineInHold := !t.deadline.IsZero() && t.deadline.Before(t.restored) // otherwise no answer could have been late
+	switch {
+	case len(why) > 0:
+		return Failed, why
+	case s.Drill.Kind == catalog.DrillFault:
+		return s.evaluateFault(r)
+	case !r.hasClients() && r.hasProof() && (deadlineInHold || !s.hasObjective()): // the other regions prove the drill, or none does
+		return Passed, []string{"it had no clients"}
+	case !r.hasClients() && !r.hasProof():
+		return Unproven, []string{"there were no lookups during the drill"}
+	case s.hasObjective() && (!deadlineInHold || r.Tally.Lookups+r.Tally.TimedRequests == 0):
+		return Open, []string{"the drill ended before the objective could be measured"}
+	case s.hasObjective() && r.Tally.Lookups == 0:
+		return Passed, []string{fmt.Sprintf("xDS requests had left %s within %s after the ramp",
+			s.Drill.Scope, time.Duration(s.Drill.Objective))}
+	case s.hasObjective():
+		return Passed, []string{fmt.Sprintf("no lookup failed, and no answer pointed to %s later than %s after the ramp",
+			s.Drill.Scope, time.Duration(s.Drill.Objective))}
+	}
+	return Passed, []string{"no lookup failed"}
+}
+
+// hasObjective reports whether the drill limits the time after its ramp in which answers may still point to the scope.
+func (s *Story) hasObjective() bool {
+	return s.Drill.Kind == catalog.DrillEvacuate && s.Drill.Objective > 0
+}
+
+// verdict returns the result of the whole drill. It fails if any region fails, and passes only if all
+// regions pass and the drill was not aborted.
+func (s *Story) verdict(r *Report) (Verdict, []string) {
+	regionsByVerdict := map[Verdict][]RegionReport{}
+	for _, region := range r.Regions {
+		regionsByVerdict[region.Verdict] = append(regionsByVerdict[region.Verdict], region)
+	}
+	switch {
+	case r.Begun.IsZero() && r.Outcome != "":
+		return Open, []string{fmt.Sprintf("it did not run: %s", cmp.Or(r.Detail, string(r.Outcome)))}
+	case len(regionsByVerdict[Failed]) > 0:
+		var why []string
+		for _, region := range regionsByVerdict[Failed] {
+			for _, w := range region.Why {
+				why = append(why, region.Region+": "+w)
+			}
+		}
+		return Failed, why
+	case r.Outcome == catalog.OutcomeAborted || r.Outcome == catalog.OutcomeFailed:
+		return Failed, []string{fmt.Sprintf("it was %s: %s", r.Outcome, r.Detail)}
+	case len(regionsByVerdict[Open]) > 0:
+		return Open, []string{regionsByVerdict[Open][0].Why[0]}
+	case len(regionsByVerdict[Unproven]) > 0:
+		first := regionsByVerdict[Unproven][0]
+		return Unproven, []string{fmt.Sprintf("%s: %s", first.Region, first.Why[0])}
+	case len(r.Regions) == 0:
+		return Unproven, []string{"no region has reported its answers"}
+	}
+	if i := slices.IndexFunc(r.Regions, func(g RegionReport) bool { return g.Region == r.Region }); i >= 0 && r.Kind == catalog.DrillFault {
+		return Passed, r.Regions[i].Why // a fault affects only the region of the scope
+	}
+	withClients := slices.DeleteFunc(slices.Clone(r.Regions), func(g RegionReport) bool { return !g.hasClients() })
+	if len(withClients) == 0 {
+		return Passed, []string{"the calls succeeded, and no client looked a service up"}
+	}
+	return Passed, []string{withClients[0].Why[0] + ", in " + brief.Count(len(withClients), "region")}
+}

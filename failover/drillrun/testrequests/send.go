@@ -1,0 +1,104 @@
+package testrequests
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"syscall"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/signals"
+)
+
+const (
+	defaultTimeout = 2 * time.Second
+	// maxBody is how much of a response is read.
+	maxBody   = 1 << 20
+	userAgent = "federator-drill"
+)
+
+// failure is an error whose text is fit for a report, because it quotes nothing that a server has sent.
+type failure string
+
+func (f failure) Error() string { return string(f) }
+
+// Try sends a service's test request to one endpoint. It returns why that failed, or "".
+func Try(ctx context.Context, address netip.AddrPort, service catalog.ServiceName, r *catalog.TestRequest) string {
+	if err := send(ctx, address, service, r); err != nil {
+		return describe(err)
+	}
+	return ""
+}
+
+// send makes a request on a new connection, and returns an error unless it succeeds.
+func send(ctx context.Context, address netip.AddrPort, service catalog.ServiceName, r *catalog.TestRequest) error {
+	timeout := defaultTimeout
+	if r.Timeout != nil {
+		timeout = time.Duration(*r.Timeout)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	scheme := "http"
+	if r.TLS {
+		scheme = "https"
+	}
+	host := service.Name + "." + service.Namespace + ".svc.clusterset.local"
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s://%s:%d%s", scheme, host, r.Port, r.Path), nil)
+	if err != nil || request.URL.Hostname() != host {
+		return failure("testRequest.path is invalid")
+	}
+	request.Header.Set("User-Agent", userAgent)
+	transport := &http.Transport{
+		DialContext: func(context.Context, string, string) (net.Conn, error) { // the transport's own context outlives the request
+			return new(net.Dialer).DialContext(ctx, "tcp", address.String())
+		},
+		TLSClientConfig:        &tls.Config{InsecureSkipVerify: true}, // the request has no secret, and the service may have any CA
+		TLSHandshakeTimeout:    timeout,
+		DisableKeepAlives:      true,
+		MaxResponseHeaderBytes: 64 << 10,
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode < 200 || response.StatusCode > 299 {
+		return failure(fmt.Sprintf("the server answered with the status %d", response.StatusCode))
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxBody))
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		return failure(signals.BrokenResponse.Meaning())
+	case !bytes.Contains(body, []byte(r.Contains)):
+		return failure("the response lacks the text of testRequest.contains")
+	}
+	return nil
+}
+
+// describe returns one of a few texts for an error, so that equal failures are counted together.
+func describe(err error) string {
+	if known, ok := errors.AsType[failure](err); ok {
+		return string(known)
+	}
+	timeout, isNetError := errors.AsType[net.Error](err)
+	switch {
+	case isNetError && timeout.Timeout():
+		return "no complete answer came within the timeout"
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return signals.ConnectionRefused.Meaning()
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		return signals.ConnectFailed.Meaning()
+	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return signals.Reset.Meaning()
+	}
+	return "the server's answer was not HTTP, or the TLS handshake failed"
+}

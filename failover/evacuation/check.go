@@ -1,0 +1,135 @@
+package evacuation
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
+)
+
+var (
+	codeEvacuated = problem.Declare("evacuated", problem.Info, "Evacuation is in effect",
+		"A region, a zone, a cluster or a service is [evacuated](evacuation.md).")
+	codeEvacuationIgnored = problem.Declare("evacuation-ignored", problem.Warning, "Services ignore an evacuation",
+		"Some services still use what is evacuated, because they have no other endpoints or a safety rule requires it.")
+	codeEvacuationEnding = problem.Declare("evacuation-ending", problem.Warning, "Evacuation ends soon",
+		"An evacuation of at least ten minutes is in its last tenth, and in its last ten minutes. Its traffic then returns by itself.")
+	codeEvacuationNotFollowed = problem.Declare("evacuation-not-followed", problem.Warning, "Old replicas ignore an evacuation",
+		"Replicas of release 0.5 or older ignore an evacuation, because it is not that of a whole region at once.")
+)
+
+// Snapshot has the scoped evacuations of one moment. Those of whole regions are among the facts.
+type Snapshot struct{ Scoped []*catalog.ActiveEvacuation }
+
+// WriteStatus implements [feature.StatusWriter].
+func (s *Snapshot) WriteStatus(facts *feature.Facts, out *pb.StatusResponse) {
+	out.Evacuations = ofRegions(facts)
+	out.ScopedEvacuations = describeAllScoped(facts, s.Scoped)
+}
+
+// Examine implements [feature.Snapshot].
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	var problems []feature.Problem
+	for _, e := range ofRegions(facts) {
+		problems = append(problems, examine(facts, e, 0)...)
+	}
+	for _, e := range s.Scoped {
+		problems = append(problems, examine(facts, describeScoped(facts, e), time.Duration(e.Shape.Return))...)
+	}
+	return []feature.Examination{{Name: "evacuations", Area: feature.Changes, Problems: problems}}
+}
+
+// endingWithin is the longest warning before an evacuation ends, and the length of the shortest one that gets a warning.
+const endingWithin = 10 * time.Minute
+
+// isEnding takes the time until the return, from the start and from now.
+func isEnding(held, left time.Duration) bool {
+	return held >= endingWithin && left > 0 && left <= min(endingWithin, held/10)
+}
+
+// examine returns the problems of an evacuation whose return takes the given time.
+func examine(facts *feature.Facts, e *pb.EvacuationInfo, returning time.Duration) []feature.Problem {
+	held, left := e.GetDuration().AsDuration()-returning, e.GetRemaining().AsDuration()-returning
+	scope := ScopeOf(e)
+	subject, affects := "region "+scope.String(), feature.OfRegion(scope.Region)
+	switch {
+	case scope.Service != (catalog.ServiceName{}):
+		affects = feature.OfService(scope.Service)
+	case scope.Cluster != "":
+		affects = feature.OfCluster(scope.Cluster)
+	}
+	active := feature.Problem{
+		Severity: feature.Info,
+		Code:     codeEvacuated,
+		Expected: "it receives traffic",
+		Found:    fmt.Sprintf("evacuated for another %s by %s", brief.About(e.GetRemaining().AsDuration()), e.GetMeta().GetActor()),
+		Action:   "the evacuation ends automatically; to stop it now, run federator evacuate " + Arguments(scope) + " --stop",
+		Since:    e.GetStarted().AsTime(),
+	}
+	if object := e.GetScope().GetKubernetesObject(); object != "" {
+		cluster, name, _ := strings.Cut(object, "/")
+		subject += ", Evacuation " + object
+		active.Action = fmt.Sprintf("the evacuation ends automatically; to stop it now, delete the Evacuation %s in cluster %s", name, cluster)
+	}
+	if e.GetScope() != nil {
+		active.Found += fmt.Sprintf("; it moves %g %% of the traffic", e.GetScope().GetPercent())
+	}
+	problems := []feature.Problem{active}
+	if e.GetIgnored() != "" {
+		ignored := feature.Problem{
+			Severity: feature.Warning,
+			Code:     codeEvacuationIgnored,
+			Expected: "the evacuation applies to all services",
+			Found:    "the evacuation is ignored " + e.GetIgnored(),
+			Action: "make sure that these services have healthy endpoints elsewhere; " +
+				"to override the safety rules of a policy, repeat the evacuation with --force",
+		}
+		if missingScope(facts, scope) != "" {
+			ignored.Action = "correct its scope, or end it; see the regions and clusters with: federator status"
+		}
+		problems = append(problems, ignored)
+	}
+	if isEnding(held, left) && !e.GetMovesNothing() {
+		ending := feature.Problem{
+			Severity: feature.Warning,
+			Code:     codeEvacuationEnding,
+			Expected: "the work there is finished before the traffic returns",
+			Found:    "the traffic begins to return in " + brief.About(left).String(),
+			Action:   "if the work goes on, repeat the command with a longer time: federator evacuate " + Arguments(scope) + " --for 1h",
+		}
+		if e.GetScope().GetKubernetesObject() != "" {
+			ending.Action = "if the work goes on, create another Evacuation"
+		}
+		problems = append(problems, ending)
+	}
+	if older := olderRegions(facts); e.GetScope() != nil && len(older) > 0 {
+		problems = append(problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     codeEvacuationNotFollowed,
+			Expected: "the clients of all regions follow the evacuation",
+			Found:    "it is ignored in " + brief.List(older, feature.MaxListed),
+			Action:   "upgrade these replicas; until then, they follow only the evacuation of a whole region at once",
+		})
+	}
+	for i := range problems {
+		problems[i].Subject, problems[i].Affects = subject, affects
+	}
+	return problems
+}
+
+// Arguments returns the arguments of "federator evacuate" that select a scope.
+func Arguments(s catalog.Scope) string {
+	text := catalog.Locality{Region: s.Region, Zone: s.Zone}.String()
+	if s.Cluster != "" {
+		text += " --cluster " + s.Cluster
+	}
+	if s.Service != (catalog.ServiceName{}) {
+		text += " --service " + s.Service.String()
+	}
+	return text
+}

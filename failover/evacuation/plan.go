@@ -1,0 +1,93 @@
+package evacuation
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/federation/feature/apierror"
+	"github.com/federator/federator/internal/api/evacuationpb"
+	"github.com/federator/federator/locality"
+)
+
+// Plan implements the gRPC service.
+func (s *Service) Plan(ctx context.Context, r *evacuationpb.StartRequest) (*evacuationpb.PlanResponse, error) {
+	e, err := s.parse(r)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := json.Marshal(makePlan(s.World(ctx, e.Scope.Region), e))
+	if err != nil {
+		return nil, apierror.Refused(err)
+	}
+	facts := s.facts()
+	notFollowedBy := unreachableRegions(facts)
+	if !isWholeRegionAtOnce(e) {
+		notFollowedBy = append(olderRegions(facts), notFollowedBy...)
+	}
+	return &evacuationpb.PlanResponse{Plan: plan, NotFollowedBy: notFollowedBy}, nil
+}
+
+// makePlan returns the plan of a drill of the same scope, adapted to an evacuation.
+func makePlan(w drill.World, e catalog.ScopedEvacuation) drill.Plan {
+	d := catalog.Drill{ID: "evacuation", Kind: catalog.DrillEvacuate, Scope: e.Scope, Shape: e.Shape, Forced: e.Forced}
+	plan := drill.MakePlan(withoutDrillsAnd(e.Scope, w), d)
+	// An evacuation needs no vote and no gate.
+	plan.Findings = slices.DeleteFunc(plan.Findings, func(f drill.Finding) bool {
+		return f.Code == drill.GateClosed || f.Code == drill.RegionUnreachable
+	})
+	words := strings.NewReplacer("the drill", "the evacuation", "a drill", "an evacuation", "drill single", "evacuate single")
+	for i := range plan.Findings {
+		f := &plan.Findings[i]
+		f.Found, f.Do = words.Replace(f.Found), words.Replace(f.Do)
+	}
+	if e.Target == locality.Unit {
+		return plan
+	}
+	if e.Target <= locality.Unit/2 && len(plan.OutsideMoves) > 0 {
+		plan.OutsideMoves = nil
+		plan.Assumptions = append(plan.Assumptions, "outside traffic stays, because a provider is told to leave only when more than half moves")
+	}
+	scaleLoads(plan.Load, e.Target)
+	for _, g := range plan.Groups {
+		scaleLoads(g.Load, e.Target)
+		for _, c := range g.Clients {
+			scaleLoads(c.Load, e.Target)
+		}
+	}
+	plan.Assumptions = append(plan.Assumptions, "like the safety rules, the findings assume that all traffic leaves the scope")
+	return plan
+}
+
+// withoutDrillsAnd returns the world without drills, which yield to an evacuation, and without the evacuation of the
+// scope that a new one would replace.
+func withoutDrillsAnd(scope catalog.Scope, w drill.World) drill.World {
+	w.Drills = nil
+	w.Conditions = new(*w.Conditions)
+	w.Conditions.Drills = nil
+	w.Conditions.Evacuations = maps.Clone(w.Conditions.Evacuations)
+	if scope == (catalog.Scope{Region: scope.Region}) {
+		delete(w.Conditions.Evacuations, scope.Region)
+	}
+	replaced := func(e *catalog.ActiveEvacuation) bool { return e.Scope == scope && !e.FromCluster() }
+	w.Services = slices.Clone(w.Services)
+	for i, s := range w.Services {
+		if slices.ContainsFunc(s.Evacuations, replaced) {
+			w.Services[i] = new(*s)
+			w.Services[i].Evacuations = slices.DeleteFunc(slices.Clone(s.Evacuations), replaced)
+		}
+	}
+	return w
+}
+
+// scaleLoads turns the loads of a whole evacuation into those of a partial one.
+func scaleLoads(loads []drill.Load, share uint32) {
+	for i := range loads {
+		l := &loads[i]
+		l.After = uint32(int64(l.Before) + (int64(l.After)-int64(l.Before))*int64(share)/locality.Unit)
+	}
+}

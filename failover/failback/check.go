@@ -1,0 +1,127 @@
+package failback
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/locality"
+)
+
+var (
+	codeFailbackDelayed = problem.Declare("failback-delayed", problem.Info, "Failback is delayed",
+		"A locality has recovered, and a policy [delays the return](evacuation.md#control-the-failback) of its traffic.")
+	codeFailbackWaiting = problem.Declare("failback-waiting", problem.Warning, "Failback is waiting for an operator",
+		"A locality has recovered, and its traffic returns only when an operator [releases it](evacuation.md#control-the-failback).")
+	codeFailbackIncomplete = problem.Declare("failback-incomplete", problem.Warning, "Some traffic returns without its delay",
+		"A region has seen more failures than it can record, so some traffic returns without its delay.")
+	codeRegionFlapping = problem.Declare("region-flapping", problem.Warning, "Region is flapping",
+		"This replica has lost a region, or the path to it, three times within ten minutes.",
+		problem.Timeout, problem.OfPlace)
+)
+
+// Snapshot has the times at which this replica has recently lost each region. The services carry their holds.
+type Snapshot struct{ Outages map[string][]time.Time }
+
+// Examine implements [feature.Snapshot].
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	problems := slices.Concat(s.checkFlaps(facts), checkHolds(facts), checkRecords(facts))
+	return []feature.Examination{{Name: "failback", Area: feature.Changes, Skipped: len(problems) == 0, Problems: problems}}
+}
+
+func (s *Snapshot) checkFlaps(facts *feature.Facts) (out []feature.Problem) {
+	for _, region := range slices.Sorted(maps.Keys(s.Outages)) {
+		recent := slices.DeleteFunc(slices.Clone(s.Outages[region]), func(t time.Time) bool { return facts.Now.Sub(t) > flapWindow })
+		if len(recent) < flapLimit {
+			continue
+		}
+		found := "it became unreachable from " + facts.Region
+		if region == facts.Region {
+			found = "it was cut off from all other regions"
+		}
+		out = append(out, feature.Problem{
+			Severity: feature.Warning,
+			Code:     codeRegionFlapping,
+			Subject:  "region " + region,
+			Expected: "a stable connection",
+			Found:    fmt.Sprintf("%s %d times in the last %d minutes", found, len(recent), int(flapWindow.Minutes())),
+			Action: "look for restarts and for packet loss between the regions with: federator members; " +
+				"to keep traffic from following each flap, set failback.after in a ResolutionPolicy",
+			Since:   recent[0],
+			Affects: feature.OfRegion(region),
+		})
+	}
+	return out
+}
+
+// checkHolds reports the localities that have recovered. Other checks report those that still fail.
+func checkHolds(facts *feature.Facts) (out []feature.Problem) {
+	for _, h := range summarize(facts.Services, facts.Conditions, everyHold) {
+		names := brief.List(h.GetServices()[:min(len(h.GetServices()), feature.MaxListed)], feature.MaxListed)
+		if more := int(h.GetServiceCount()) - feature.MaxListed; more > 0 {
+			names += fmt.Sprintf(" and %d more", more)
+		}
+		p := feature.Problem{
+			Subject:  "locality " + h.GetLocality(),
+			Expected: "it receives traffic",
+			Found:    fmt.Sprintf("it has recovered, but the clients in %s stay away for %s", strings.Join(h.GetClientRegions(), ", "), names),
+			Since:    h.GetFailed().AsTime(),
+		}
+		if used := usedAnyway(facts, h.GetLocality(), h.GetServices()); len(used) > 0 {
+			p.Found += "; it still gets requests for " + brief.List(used, feature.MaxListed) + ", because the other localities cannot take them all"
+		}
+		for _, name := range h.GetServices() {
+			p.Affects.Add(feature.OfServiceNamed(name))
+		}
+		switch h.GetState() {
+		case stateDelayed:
+			p.Severity, p.Code = feature.Info, codeFailbackDelayed
+			p.Action = fmt.Sprintf("the traffic returns in %s; to return it now, run: federator failback %s",
+				brief.About(max(0, h.GetUntil().AsTime().Sub(facts.Now))), h.GetLocality())
+		case stateManual:
+			p.Severity, p.Code = feature.Warning, codeFailbackWaiting
+			p.Action = "when it is ready for traffic, run: federator failback " + h.GetLocality()
+		default:
+			continue
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// usedAnyway returns those of the named services whose hold in a locality is ignored for the clients of this region.
+func usedAnyway(facts *feature.Facts, at string, names []string) (used []string) {
+	isHold := func(o locality.Omission) bool { return o.Cause == locality.Held && o.Locality.String() == at }
+	for _, s := range facts.Services {
+		if len(s.Holds) == 0 || !slices.Contains(names, s.Name.String()) {
+			continue
+		}
+		if slices.ContainsFunc(locality.Safety(locality.Input{Service: s, Conditions: facts.Conditions}).Ignored, isHold) {
+			used = append(used, s.Name.String())
+		}
+	}
+	return used
+}
+
+func checkRecords(facts *feature.Facts) (out []feature.Problem) {
+	for _, o := range facts.Living(catalog.KindFailures) {
+		if record := catalog.ReadFailures(o); record.Incomplete && slices.Contains(facts.Members, o.Name) {
+			out = append(out, feature.Problem{
+				Severity: feature.Warning,
+				Code:     codeFailbackIncomplete,
+				Subject:  "region " + o.Name,
+				Expected: "every failure delays its failback",
+				Found:    fmt.Sprintf("it has recorded only %d failures, so the traffic of its clients returns at once after the others", len(record.Failures)),
+				Action:   "list them with: federator failback; if a whole zone fails, evacuate it until it is stable",
+				Affects:  feature.OfRegion(o.Name),
+			})
+		}
+	}
+	return out
+}

@@ -1,0 +1,200 @@
+package failback
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/publiczone"
+	"github.com/federator/federator/locality"
+)
+
+const (
+	// rejoinTime is how long after this region's isolation the others may still seem to be out.
+	rejoinTime = 30 * time.Second
+	// forgetEmptyAfter is how long the failure of a zone is kept that has no endpoints any more.
+	forgetEmptyAfter = 24 * time.Hour
+	// settleTime is how long a failure is kept after its recovery at least, so that the catalog has its holds.
+	settleTime = 10 * time.Second
+	// maxRecordBytes leaves room for the rest of the record's JSON.
+	maxRecordBytes = catalog.MaxSpec - 1024
+)
+
+// observer finds the failures that one region sees. It does no I/O, and reads no clock.
+type observer struct {
+	// failures are by service, which is zero for those of whole regions.
+	failures map[catalog.ServiceName][]catalog.Failure
+	// serving has the zones of each service that had an available endpoint when they were last seen. A zone that
+	// is only starting has not failed. If a service has no entry, all of its zones count as having served.
+	serving map[catalog.ServiceName]map[catalog.Locality]bool
+	// pathWorked has the regions in other networks whose path has been up.
+	pathWorked map[string]bool
+	isolatedAt time.Time
+}
+
+// newObserver continues a stored record.
+func newObserver(stored catalog.FailureRecord) *observer {
+	o := &observer{
+		failures:   map[catalog.ServiceName][]catalog.Failure{},
+		serving:    map[catalog.ServiceName]map[catalog.Locality]bool{},
+		pathWorked: map[string]bool{},
+	}
+	for _, f := range stored.Failures {
+		o.failures[f.Service] = append(o.failures[f.Service], f)
+	}
+	return o
+}
+
+// isFailing reports whether a failure is recorded, and has not ended.
+func (o *observer) isFailing(service catalog.ServiceName, at catalog.Locality) bool {
+	return slices.ContainsFunc(o.failures[service], func(f catalog.Failure) bool { return f.Locality == at && f.Recovered.IsZero() })
+}
+
+// note records whether a locality fails now. A failure after a recovery replaces the earlier one, and so restarts the delay.
+func (o *observer) note(service catalog.ServiceName, at catalog.Locality, fails bool, now time.Time) {
+	if fails == o.isFailing(service, at) {
+		return
+	}
+	list := o.failures[service]
+	i := slices.IndexFunc(list, func(f catalog.Failure) bool { return f.Locality == at })
+	switch failure := (catalog.Failure{Locality: at, Service: service, Failed: now}); {
+	case !fails:
+		list[i].Recovered = now
+	case i >= 0:
+		list[i] = failure
+	default:
+		o.failures[service] = append(list, failure)
+	}
+}
+
+// isLocalFault reports whether this region is cut off. With only one other region, that may as well have failed.
+func isLocalFault(cond *catalog.Conditions) bool { return cond.Isolated && len(cond.Reach) > 2 }
+
+// hasPath reports whether a region is in this network, or the path to its network is up.
+func hasPath(cond *catalog.Conditions, region string) bool {
+	return !cond.Topology.Remote(region) || cond.Topology.Paths[region].State == catalog.PathUp
+}
+
+// observeRegions notes the regions that are out, or to which the path has failed.
+func (o *observer) observeRegions(cond *catalog.Conditions, now time.Time) {
+	var whole catalog.ServiceName
+	if isLocalFault(cond) {
+		o.isolatedAt = now
+	}
+	for region, reach := range cond.Reach {
+		at := catalog.Locality{Region: region}
+		failing, reached := o.isFailing(whole, at), hasPath(cond, region)
+		fails := reach == catalog.Out || !reached && (failing || o.pathWorked[region])
+		o.pathWorked[region] = o.pathWorked[region] || reached && cond.Topology.Remote(region)
+		if failing || now.Sub(o.isolatedAt).Abs() > rejoinTime {
+			o.note(whole, at, fails, now)
+		}
+	}
+	o.forget(whole, func(f catalog.Failure) bool {
+		_, isMember := cond.Reach[f.Region]
+		return !isMember
+	})
+}
+
+// zoneHealth summarizes the endpoints of a service in one zone.
+type zoneHealth struct{ exists, available, unhealthy, breakerOpen bool }
+
+// observeService notes the zones of a service that have lost their last available endpoint, or whose breaker is open.
+func (o *observer) observeService(s *catalog.Service, cond *catalog.Conditions, now time.Time) {
+	zones := healthByZone(s, cond.Region)
+	for _, f := range o.failures[s.Name] {
+		if _, hasEndpoints := zones[f.Locality]; !hasEndpoints {
+			zones[f.Locality] = zoneHealth{}
+		}
+	}
+	served, known := o.serving[s.Name]
+	serving := map[catalog.Locality]bool{}
+	for at, h := range zones {
+		// The outage of a whole region is recorded once. But public gateways are probed meanwhile, and may still work.
+		reach := cond.Reach[at.Region]
+		if (reach == catalog.Silent || reach == catalog.Out) && !publiczone.IsPublic(s) || at.Region != cond.Region && isLocalFault(cond) {
+			continue
+		}
+		hadServed := !known || served[at]
+		serving[at] = h.available || hadServed && h.exists
+		down := !h.available && (o.isFailing(s.Name, at) || hadServed && h.unhealthy)
+		o.note(s.Name, at, down || h.breakerOpen, now)
+	}
+	o.serving[s.Name] = serving
+	o.forget(s.Name, func(f catalog.Failure) bool { return !zones[f.Locality].exists && now.Sub(f.Failed) > forgetEmptyAfter })
+}
+
+func healthByZone(s *catalog.Service, clientRegion string) map[catalog.Locality]zoneHealth {
+	zones := map[catalog.Locality]zoneHealth{}
+	availableIn := map[string]bool{}
+	for _, b := range locality.AllBackends(s) {
+		for i, health := range b.Health {
+			at := catalog.Locality{Region: b.Region, Zone: b.Set.Endpoints[i].Zone}
+			h := zones[at]
+			h.exists = true
+			h.available = h.available || health.Available()
+			h.unhealthy = h.unhealthy || health == catalog.Unhealthy && b.Counts(i)
+			zones[at] = h
+			availableIn[b.Region] = availableIn[b.Region] || h.available
+		}
+	}
+	for at, h := range zones {
+		if at.Zone == "" { // its hold would cover the whole region
+			h.available = availableIn[at.Region]
+			zones[at] = h
+		}
+	}
+	if decision := s.Breakers[clientRegion]; decision != nil {
+		for _, b := range decision.Breakers {
+			h := zones[b.Locality]
+			h.breakerOpen = b.State != catalog.BreakerProbing
+			zones[b.Locality] = h
+		}
+	}
+	return zones
+}
+
+// expectNew makes the observer treat a service as one whose zones have never served.
+func (o *observer) expectNew(name catalog.ServiceName) { o.serving[name] = nil }
+
+// drop forgets a service that is gone, or has no failback any more.
+func (o *observer) drop(name catalog.ServiceName) {
+	delete(o.failures, name)
+	delete(o.serving, name)
+}
+
+func (o *observer) forget(service catalog.ServiceName, obsolete func(catalog.Failure) bool) {
+	if o.failures[service] = slices.DeleteFunc(o.failures[service], obsolete); len(o.failures[service]) == 0 {
+		delete(o.failures, service)
+	}
+}
+
+// forgetEnded forgets the failures that have ended, and for which no service is held any more.
+func (o *observer) forgetEnded(now time.Time, isHeld func(catalog.Failure) bool) {
+	for service := range o.failures {
+		o.forget(service, func(f catalog.Failure) bool {
+			return !f.Recovered.IsZero() && now.Sub(f.Recovered) > settleTime && !isHeld(f)
+		})
+	}
+}
+
+// record returns what to store. If not all failures fit, those of whole regions come first, and then the oldest.
+func (o *observer) record() catalog.FailureRecord {
+	all := slices.Concat(slices.Collect(maps.Values(o.failures))...)
+	rank := func(f catalog.Failure) int { return min(len(f.Service.Name), 1) }
+	slices.SortFunc(all, func(a, b catalog.Failure) int {
+		return cmp.Or(rank(a)-rank(b), a.Failed.Compare(b.Failed), a.Service.Compare(b.Service), a.Locality.Compare(b.Locality))
+	})
+	size := 0
+	for i, f := range all {
+		f.Recovered = cmp.Or(f.Recovered, f.Failed) // so that it still fits when it has recovered
+		encoded, _ := json.Marshal(f)
+		if size += len(encoded) + len(","); i == catalog.MaxFailures || size > maxRecordBytes {
+			return catalog.FailureRecord{Failures: all[:i], Incomplete: true}
+		}
+	}
+	return catalog.FailureRecord{Failures: all}
+}

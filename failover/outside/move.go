@@ -1,0 +1,53 @@
+package outside
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/brief"
+)
+
+// pollWindow is how recent a poll must be to show that a provider is watching.
+const pollWindow = 5 * time.Minute
+
+// Move is a service whose provider would be told to leave the region of a drill or an evacuation.
+type Move struct {
+	Service       string           `json:"service"`
+	ProviderDelay catalog.Duration `json:"providerDelay"`
+}
+
+// Obstacle says why the outside traffic of a service would stay in a scope, and what to do.
+type Obstacle struct{ Why, Do string }
+
+// Concerns reports whether a service has opted in, and its provider can send users to the scope's region.
+func Concerns(c *catalog.Conditions, name catalog.ServiceName, scope catalog.Scope) bool {
+	settings := SettingsOf(c, name)
+	return settings != nil && scope.Concerns(name) && slices.Contains(Regions(c, settings), scope.Region)
+}
+
+// Forecast returns nil if a service's provider would be told to leave the scope's region. during are the conditions in which
+// the scope gets no traffic, and polls are those of its region.
+func Forecast(s *catalog.Service, during *catalog.Conditions, scope catalog.Scope, polls Polls, now time.Time) *Obstacle {
+	switch decision := Decide(s, during, scope.Region); {
+	case decision.Leave:
+	case decision.Why != "":
+		return &Obstacle{fmt.Sprintf("%s would not be told to leave, because %s", scope.Region, decision.Why),
+			"check outsideTraffic.regions, and the other regions: federator resolve " + s.Name.String()}
+	case scope.Zone != "" || scope.Cluster != "":
+		return &Obstacle{fmt.Sprintf("the provider is told to leave only whole regions, and the rest of %s would serve", scope.Region),
+			"if the scope has an ingress of its own, take that out at your provider or load balancer"}
+	default:
+		return &Obstacle{scope.Region + " would keep its traffic, and so would not be told to leave", "see the other findings"}
+	}
+	route := fmt.Sprintf("let the provider poll /federator/serve/%s in %s, as in docs/outside.md", s.Name, scope.Region)
+	switch last := polls.Last[s.Name]; {
+	case !last.IsZero() && now.Sub(last) <= pollWindow:
+		return nil
+	case !polls.Complete:
+		return &Obstacle{fmt.Sprintf("it is unknown whether a provider polls %s, because not all of its replicas answered", scope.Region),
+			"see federator check, and upgrade the replicas of earlier releases"}
+	}
+	return &Obstacle{fmt.Sprintf("no provider has polled %s in the last %s", scope.Region, brief.Span(pollWindow)), route}
+}

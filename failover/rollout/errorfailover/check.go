@@ -1,0 +1,84 @@
+package errorfailover
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/problem"
+)
+
+var (
+	codeXDSNoLoadReports = problem.Declare("xds-no-load-reports", problem.Info, "Client sends no load reports",
+		"A service uses [failover on errors](failover.md#failover-on-errors), and an xDS client sends no [load "+
+			"reports](observe.md#load-reports).")
+	codeErrorFailover = problem.Declare("error-failover", problem.Warning, "Traffic has failed over because of errors",
+		"A locality fails too many requests, so [failover on errors](failover.md#failover-on-errors) moves its traffic.",
+		problem.OfEndpoints)
+)
+
+// Snapshot is empty, because the services carry their breakers.
+type Snapshot struct{}
+
+// Examine implements [feature.Snapshot].
+func (Snapshot) Examine(f *feature.Facts) []feature.Examination {
+	return []feature.Examination{
+		{Name: "failover on errors", Area: feature.Services, Skipped: !usesErrorFailover(f), Problems: checkBreakers(f)},
+	}
+}
+
+// checkBreakers reports the localities that failover on errors takes traffic from, and the clients
+// of this replica whose errors it cannot see.
+func checkBreakers(f *feature.Facts) (out []feature.Problem) {
+	for _, s := range f.Services {
+		for region, decision := range s.Breakers {
+			for _, b := range decision.Breakers {
+				out = append(out, feature.Problem{Severity: feature.Warning, Code: codeErrorFailover, Since: b.Since,
+					Subject:  fmt.Sprintf("service %s in %s, for clients in %s", s.Name, b.Locality, region),
+					Affects:  feature.OfService(s.Name),
+					Expected: "an error rate like that of the other localities",
+					Found:    describeBreaker(&b),
+					Action:   fmt.Sprintf("fix the service in %s; traffic returns by itself. See the errors with: federator top %s; and the effect with: federator resolve %[2]s --from %s", b.Locality, s.Name, region)})
+			}
+		}
+	}
+	if !usesErrorFailover(f) {
+		return out
+	}
+	for _, c := range f.XDSClients {
+		if c.GetLoadReports() == "no" && !isGateway(c.GetIdentity()) {
+			out = append(out, feature.Problem{Severity: feature.Info, Code: codeXDSNoLoadReports, Subject: fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress()),
+				Expected: "load reports, which failover on errors depends on", Found: fmt.Sprintf("%q sends none, so its errors move no traffic", c.GetUserAgent()),
+				Action: "if it is an Envoy, restart it with a new bootstrap from: federator xds bootstrap --envoy"})
+		}
+	}
+	return out
+}
+
+func usesErrorFailover(f *feature.Facts) bool {
+	return slices.ContainsFunc(f.Services, func(s *catalog.Service) bool { return s.Traffic.ServicePolicy().ErrorFailover != nil })
+}
+
+func describeBreaker(b *catalog.Breaker) string {
+	rate := func(r catalog.ErrorRate) string {
+		return fmt.Sprintf("%.1f%% errors (%d of %d requests)", float64(r.PerMillion)/1e4, r.Errors, r.Requests)
+	}
+	text := rate(b.Observed)
+	if b.Elsewhere.Requests > 0 {
+		text += ", against " + rate(b.Elsewhere) + " elsewhere"
+	}
+	switch b.State {
+	case catalog.BreakerProbing:
+		return fmt.Sprintf("%s; %d%% of the traffic tries the next locality", text, b.TrialPercent)
+	case catalog.BreakerHalfOpen:
+		return fmt.Sprintf("%s; the breaker is half-open, and lets %d%% of the reporting clients' traffic through", text, b.TrialPercent)
+	}
+	return fmt.Sprintf("%s; the breaker is open for a pause of %s", text, b.RetryAt.Sub(b.Since))
+}
+
+// isGateway reports whether a SPIFFE ID is that of a gateway.
+func isGateway(identity string) bool {
+	return strings.HasSuffix(identity, "/sa/"+catalog.GatewayAccount)
+}

@@ -1,0 +1,81 @@
+package whatif
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/locality"
+)
+
+// panicProblem says how panic mode would fail the requests to a service that keeps some endpoints, or returns "". during are
+// the conditions of the outage. The text follows "which".
+func panicProblem(s *catalog.Service, before, during *catalog.Conditions, lost Outage) string {
+	if keepsHealthyRegion(s, before, lost) { // this spares most services the resolutions
+		return ""
+	}
+	damaged := lost.service(s)
+	worst := 0.0
+	for _, region := range before.Regions() {
+		for _, client := range lost.clientsIn(region, before) {
+			if share := failingShare(damaged, during, client); share > worst && share > failingShare(s, before, client) {
+				worst = share
+			}
+		}
+	}
+	if worst < 0.005 {
+		return ""
+	}
+	return fmt.Sprintf("would be in panic mode without %s, and send up to %.0f %% of its requests to endpoints that are down", lost, 100*worst)
+}
+
+// keepsHealthyRegion reports whether all endpoints of some region would stay healthy and in use, which rules out panic mode.
+func keepsHealthyRegion(s *catalog.Service, c *catalog.Conditions, lost Outage) bool {
+	if len(s.Versions) > 0 || c.Topology.Separate() {
+		return false
+	}
+	policy, _ := c.Policy(s.Name)
+	for i := range s.Backends {
+		region := s.Backends[i].Region
+		allowed := len(policy.FailoverRegions) == 0 || slices.Contains(policy.FailoverRegions, region)
+		if allowed && !lost.touches(region) && c.Reach[region] != catalog.Out && isWhollyHealthy(s, region) {
+			return true
+		}
+	}
+	return false
+}
+
+// isWhollyHealthy reports whether a service has endpoints in a region, and all of them are healthy.
+func isWhollyHealthy(s *catalog.Service, region string) (found bool) {
+	for i := range s.Backends {
+		b := &s.Backends[i]
+		for j := 0; b.Region == region && b.Set != nil && j < len(b.Set.Endpoints); j++ {
+			if b.HealthOf(j) != catalog.Healthy {
+				return false
+			}
+			found = true
+		}
+	}
+	return found
+}
+
+// failingShare returns the part of a client's requests that panic mode sends to unavailable endpoints, from 0 to 1.
+func failingShare(s *catalog.Service, c *catalog.Conditions, client catalog.Locality) (share float64) {
+	res := locality.Resolve(locality.Input{Service: s, Conditions: c, Client: client, Port: SplitPort(s)})
+	for _, p := range res.Priorities {
+		if !p.Panic {
+			continue
+		}
+		for _, l := range p.Localities {
+			var failing, all float64
+			for _, e := range l.Endpoints {
+				all += float64(e.Weight)
+				if !e.Health.Available() {
+					failing += float64(e.Weight)
+				}
+			}
+			share += float64(l.Weight) / locality.Unit * failing / max(1, all)
+		}
+	}
+	return share
+}

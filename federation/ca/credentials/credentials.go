@@ -1,0 +1,157 @@
+package credentials
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/ca/provenance"
+	"github.com/federator/federator/federation/feature/apierror"
+	"github.com/federator/federator/federation/objectapi"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/peering/rpc"
+	"github.com/federator/federator/peering/token"
+)
+
+// Trust provides the current trust list; see [identity.Verifier].
+type Trust interface {
+	Signed() []byte
+	Roots() []*x509.Certificate
+}
+
+// Rotations records each certificate before it is returned, so that rotations wait for its holder.
+type Rotations interface {
+	HandOutSVID(name string, chain [][]byte)
+	HandOutOperator(name string, chain [][]byte, follows bool) // follows: the client fetches new trust lists by itself
+	Bundle() [][]byte
+}
+
+// Service answers the operator's calls about credentials. The fields are documented on operator.Config.
+type Service struct {
+	*objectapi.Store
+	Provenance *provenance.Tracker // may be nil
+	Trust      Trust
+	Rotations  Rotations
+	Signer     func() (*identity.Intermediate, bool)
+	Upstream   func(chain [][]byte) [][]byte // may be nil
+	Stats      func() state.Stats
+	// Alive reports whether a replica of the region answers.
+	Alive  func(name string) bool
+	Random io.Reader
+}
+
+// MayCreate refuses a caller whose own credential is tainted, which means that it stems from a CA key declared stolen.
+func (s *Service) MayCreate(ctx context.Context) error {
+	if s.Provenance == nil {
+		return nil
+	}
+	if err := s.Provenance.CheckCreator(ctx); err != nil {
+		return rpc.Error(codes.PermissionDenied, rpc.ReasonNotAllowed, err.Error())
+	}
+	return nil
+}
+
+// recordCreator notes that the caller creates or renews a credential, so that a later taint can revoke it.
+func (s *Service) recordCreator(ctx context.Context, c provenance.Credential, renewed bool) error {
+	if err := s.MayCreate(ctx); err != nil || s.Provenance == nil {
+		return err
+	}
+	return apierror.Refused(s.Provenance.Record(ctx, s.Meta(ctx), c, renewed))
+}
+
+// grantFor returns the grant for a new certificate of an operator, and records the caller as its creator. The grant is a random
+// ID in both the certificate and the role. It is reused if the role exists and is not tainted; otherwise a new grant invalidates
+// the operator's earlier certificates.
+func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey) (string, error) {
+	if err := s.MayCreate(ctx); err != nil {
+		return "", err
+	}
+	if err := s.Proposer.CatchUp(ctx); err != nil { // another replica may have just deleted the role
+		return "", apierror.Refused(err)
+	}
+	var role catalog.Operator
+	o, err := s.Get(key.Kind, key.Name)
+	renewed := err == nil && json.Unmarshal(o.Spec, &role) == nil
+	credential := provenance.Operator(key.Name)
+	if renewed && s.Provenance != nil && s.Provenance.IsTainted(credential) {
+		if _, err := s.Write(ctx, key, nil); err != nil { // deletes the role
+			return "", err
+		}
+		renewed = false
+	}
+	if !renewed {
+		role.Grant = rand.Text()
+	}
+	return role.Grant, s.recordCreator(ctx, credential, renewed)
+}
+
+// maxKept limits the credentials in one "federator ca keep".
+const maxKept = 1000
+
+// Keep makes the caller the creator of credentials, so that they survive a taint of the CA of their original creator.
+func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCAResponse, error) {
+	names := r.GetCredentials()
+	if len(names) == 0 || len(names) > maxKept || r.GetDryRun() || s.Provenance == nil {
+		return nil, apierror.Invalid("expected 1 to %d credentials and no dry run, found %d", maxKept, len(names))
+	}
+	// The local user of a voter in the authority region may keep credentials even if that replica is tainted, because it has the root key
+	// anyway. Otherwise nothing could be kept in a federation whose replicas are all tainted.
+	caller, _ := rpc.PeerOf(ctx)
+	_, isVoter := s.Signer() // only voters hold the region's CA
+	holdsRoot := caller.Local != nil && isVoter && s.Self.Region == s.Known.Authority()
+	if err := s.MayCreate(ctx); err != nil && !holdsRoot {
+		return nil, err
+	}
+	for _, name := range names {
+		isJoinToken := strings.HasPrefix(name, string(provenance.Token(""))) // cannot be kept: a taint revokes all unused ones
+		if isJoinToken || !s.Provenance.Exists(provenance.Credential(name)) {
+			return nil, rpc.Error(codes.NotFound, "NOT_FOUND",
+				fmt.Sprintf("%.300q does not exist, and nothing was changed; expected operator/NAME, machine/ID or replica/REGION/NAME",
+					name))
+		}
+	}
+	answer := &pb.ChangeCAResponse{}
+	for _, name := range names {
+		if err := s.Provenance.Keep(ctx, s.Meta(ctx), provenance.Credential(name), holdsRoot); err != nil {
+			return nil, apierror.Refused(err)
+		}
+		if _, err := s.Note(ctx, "ca-keep", name, "the caller counts as its creator"); err != nil {
+			return nil, err
+		}
+		answer.Plan = append(answer.Plan, name+" now counts as created by "+s.Meta(ctx).Actor)
+	}
+	return answer, nil
+}
+
+// RevokeOpenTokens revokes the region's unused tokens after a replica was compromised, and says what
+// is left to review. The replica could have created any of them, in any actor's name.
+func (s *Service) RevokeOpenTokens(ctx context.Context, compromised catalog.Replica) string {
+	var errs []error
+	for _, t := range s.tokens() {
+		if t.Redeemed == nil && s.Now().Before(t.Expires) {
+			_, err := s.Propose(ctx, &state.RevokeToken{ID: t.ID})
+			errs = append(errs, err)
+		}
+	}
+	for _, o := range objectapi.Living(s.All(), token.KindMachine) {
+		if o.Version.Region == s.Self.Region {
+			errs = append(errs, s.closeMachineToken(ctx, o))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Sprintf("%s could have created tokens, and not all were revoked (%v): "+
+			"see federator token list and federator svid token list", compromised.Name, err)
+	}
+	return fmt.Sprintf("the unused tokens of region %s were revoked; look for other changes made through %s in federator audit",
+		s.Self.Region, compromised.Name)
+}

@@ -1,0 +1,105 @@
+package rotator
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/ca/keystore"
+	"github.com/federator/federator/federation/ca/rotation"
+	"github.com/federator/federator/federation/registry"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/pb"
+)
+
+// takeOver activates the spare root, and makes the local region the authority. The command line calls it twice: a dry run returns
+// the encrypted spare key, and the second call brings that key back, decrypted with the operator's recovery key.
+func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+	change := req.GetChange()
+	r.exchangeWithAll(ctx) // other regions may have received a newer plan before the authority region was lost
+	self := r.Members.Self.Region
+	stolen := change.GetAction() == taint
+	switch former := r.authority(); {
+	case r.Certs.IsRevoked() || r.Members.Removed(self, r.Region.About().Epoch):
+		// A removed region must not take over. Its trust list would revoke its own CA, so no region could talk to the new authority.
+		return nil, nil, failedPrecondition("region %s was removed from the federation; run this in a region that is a member", self)
+	case former == self && !stolen && r.Authority.HoldsRoot():
+		return nil, nil, failedPrecondition("region %s is the authority region already; if the root was stolen, run federator ca taint root", self)
+	case former != self && !change.GetForce() && r.Authority.Answers(former):
+		return nil, nil, failedPrecondition("the authority region %s still answers; for a planned move, run there: federator ca handover NEW-REGION; to take over anyway, pass --force", former)
+	}
+	rev := &revision{ // collects the new plan and secrets, which moveAuthority writes to Raft
+		rootGeneration:    r.secret(keystore.SecretRoot).Generation,
+		lineageGeneration: r.secret(keystore.SecretLineage).Generation,
+	}
+	rev.now = r.Certs.Clock.Now()
+	rev.plan = r.Certs.Plan().Successor()
+	var sealedSpare []byte
+	if spare := rev.plan.ReadySpare(); spare != nil {
+		sealedSpare = r.spare(spare)
+	}
+	order := orderOf(change)
+	order.Level = rotation.Root
+	effects, err := rev.plan.TakeOver(self, order, stolen, rev.now) // effects describes the change to the operator
+	switch {
+	case err != nil:
+		return nil, nil, failedPrecondition("%v", err)
+	case sealedSpare == nil:
+		return nil, nil, failedPrecondition("region %s has not received the spare root; run this in another region, with --force if the authority region still answers", self)
+	}
+	for _, region := range r.Members.Others() {
+		if len(r.outdated(region)) > 0 {
+			effects = append(effects, "Region "+region+" runs a release that does not support all of this change: upgrade it.")
+		}
+	}
+	if change.GetDryRun() {
+		return &pb.ChangeCAResponse{Plan: effects, SealedSpare: sealedSpare}, rev.plan, nil
+	}
+	// Omit the underlying errors, because they may quote the key.
+	if json.Unmarshal(change.GetSpareKey(), &rev.rootSecret) != nil || rev.useRoot(rev.plan.Root.Active()) != nil {
+		return nil, nil, failedPrecondition("expected the key of the spare root %s, found another; run the command again", rev.plan.Root.Active().ID.Short())
+	}
+	rev.entries = entriesOf(req, effects)
+	return &pb.ChangeCAResponse{Plan: effects}, rev.plan, r.moveAuthority(ctx, rev, r.Members.Registry(), rotation.TakeoverLead)
+}
+
+// moveAuthority makes the local region the authority region, with a registry. The sequence of its trust list rises by lead, to
+// outrank any list that the former authority region signed but did not deliver.
+func (r *Rotator) moveAuthority(ctx context.Context, rev *revision, regions []*catalog.Region, lead uint64) (err error) {
+	if err := rev.root.Test(rev.now); err != nil {
+		return failedPrecondition("the root cannot sign: %v", err)
+	}
+	move := &state.MoveAuthority{To: r.Members.Self.Region}
+	for _, region := range regions {
+		move.Registry = append(move.Registry, *region)
+	}
+	list := registry.DesiredList(r.Members.TrustDomain, r.Certs.Verifier.List(), regions, rev.plan, rev.now)
+	list.Sequence += lead
+	if move.List, err = rev.root.SignList(list); err != nil {
+		return err
+	}
+	if move.Secrets.Secrets, err = r.writesOf(rev); err != nil {
+		return err
+	}
+	if err := r.audited(ctx, rev.entries, func() error { return r.Region.Write(ctx, move) }); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	r.leadsSince = time.Now()
+	r.mu.Unlock()
+	r.Certs.LearnAgreed() // applies the trust list that was just written to Raft
+	r.exchangeWithAll(ctx)
+	return nil
+}
+
+func (r *Rotator) exchangeWithAll(ctx context.Context) {
+	var all sync.WaitGroup
+	for _, replica := range r.Members.All() {
+		if replica.Region != r.Members.Self.Region {
+			all.Go(func() { r.Certs.ExchangeTrust(ctx, replica) })
+		}
+	}
+	all.Wait()
+}

@@ -1,0 +1,128 @@
+package objectapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/api/kindspb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/peering/rpc"
+)
+
+// Listing is what "federator get" shows of a kind.
+type Listing struct {
+	Kind *kinds.Kind
+	// FromClusters is true if Objects includes those of Kubernetes clusters.
+	FromClusters bool
+	Objects      []Listed
+	Statuses     Statuses
+}
+
+// Statuses says what became of the objects of a kind.
+type Statuses map[ID]*kindspb.Status
+
+// Add records a verdict on an object. It counts as accepted if any verdict says so.
+func (all Statuses) Add(o traffic.Origin, reason traffic.Reason, problems []string) {
+	id := IDOf(o)
+	if all[id] == nil || reason == traffic.Accepted {
+		all[id] = &kindspb.Status{Accepted: reason == traffic.Accepted, Reason: string(reason), Problems: all[id].GetProblems()}
+	}
+	for _, problem := range problems {
+		if !slices.Contains(all[id].Problems, problem) {
+			all[id].Problems = append(all[id].Problems, problem)
+		}
+	}
+}
+
+// List implements [kindspb.ObjectsServer].
+func (o *Service) List(ctx context.Context, r *kindspb.ListRequest) (*kindspb.ListResponse, error) {
+	k, err := o.kind(r.GetKind())
+	if err != nil {
+		return nil, err
+	}
+	wanted := ID{Name: r.GetName()}
+	if k.PerCluster && r.GetCluster() != "" {
+		if wanted.Cluster, err = o.Store().Cluster(r.GetCluster()); err != nil {
+			return nil, err
+		}
+	}
+	objects, err := o.Store().AllAs(ctx, r.GetConsistent())
+	if err != nil {
+		return nil, err
+	}
+	all := o.listing(k, objects, r.GetFromClusters())
+	matching := slices.DeleteFunc(slices.Clone(all.Objects), func(l Listed) bool {
+		return wanted.Name != "" && l.Name != wanted.Name || wanted.Cluster != "" && l.Cluster != wanted.Cluster
+	})
+	if wanted.Name != "" && len(matching) == 0 {
+		return nil, objectNotFound(k, wanted, all.Objects)
+	}
+	cursor := func(l Listed) string { return l.Cluster + " " + l.Name }
+	page, next, err := Page(&pb.Page{After: r.GetAfter()}, matching, cursor, func(l Listed) *kindspb.Object {
+		out := &kindspb.Object{Kind: k.Name, Name: l.Name, Cluster: l.Cluster, Spec: l.Spec, Status: all.Statuses[l.ID]}
+		if l.Stored != nil {
+			out.Revision = revisionOf(l.Stored)
+		}
+		return out
+	})
+	return &kindspb.ListResponse{Objects: page, NextPage: next}, err
+}
+
+func revisionOf(o *catalog.Object) *kindspb.Revision {
+	m := MetaOf(o)
+	return &kindspb.Revision{Generation: m.GetGeneration(), Written: m.GetWritten(), Region: m.GetRegion(), Actor: m.GetActor()}
+}
+
+func (o *Service) listing(k *kinds.Kind, objects []*catalog.Object, fromClusters bool) *Listing {
+	h := o.handlerOf(k)
+	l := &Listing{Kind: k, FromClusters: fromClusters, Objects: h.List(o.Store(), k, o.Store().stored(objects)), Statuses: Statuses{}}
+	if fromClusters && h.byKey { // the copies of other kinds are not in the form of their specs
+		l.Objects = append(l.Objects, listFromClusters(k, objects)...)
+	}
+	if h.Statuses != nil {
+		h.Statuses(o.Store(), k, l.Statuses)
+	}
+	for _, f := range o.Features {
+		if f.Listed != nil {
+			f.Listed(o.Store(), l)
+		}
+	}
+	return l
+}
+
+// listFromClusters returns the objects of a kind that were read from Kubernetes clusters.
+func listFromClusters(k *kinds.Kind, objects []*catalog.Object) (out []Listed) {
+	for _, o := range Living(objects, k.Kubernetes.CopiedAs) {
+		var stored traffic.FromCluster[json.RawMessage]
+		cluster, name, _ := strings.Cut(o.Name, "/")
+		if json.Unmarshal(o.Spec, &stored) != nil {
+			stored.Spec = nil
+		}
+		if _, err := k.Row(stored.Spec); err != nil {
+			stored.Spec = []byte("{}") // its status says that it is unreadable
+		}
+		out = append(out, Listed{ID: ID{cluster, name}, Spec: stored.Spec, Stored: o})
+	}
+	return Sorted(out)
+}
+
+func objectNotFound(k *kinds.Kind, id ID, all []Listed) error {
+	where := ""
+	if id.Cluster != "" {
+		where = " in cluster " + id.Cluster
+	}
+	hint := "list them with: federator get " + k.Plural
+	// The most likely mistake is a name without its namespace.
+	if i := slices.IndexFunc(all, func(l Listed) bool { return strings.HasSuffix(l.Name, "/"+id.Name) }); i >= 0 {
+		hint = "did you mean " + all[i].Name + "?"
+	}
+	return rpc.Error(codes.NotFound, "NOT_FOUND", fmt.Sprintf("%.300s does not exist%s; %s", k.Ref(id.Name), where, hint))
+}

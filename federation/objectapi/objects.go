@@ -1,0 +1,202 @@
+package objectapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature/apierror"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/pb"
+)
+
+// All returns the winning version of every object, including tombstones, ordered by key. It merges
+// the region's Raft state, where local writes appear first, with the catalog, which has the writes of
+// other regions.
+func (s *Store) All() []*catalog.Object {
+	best := map[catalog.ObjectKey]*catalog.Object{}
+	keep := func(list []*catalog.Object) {
+		for _, o := range list {
+			if have := best[o.ObjectKey]; have == nil || o.Version.Compare(have.Version) > 0 {
+				best[o.ObjectKey] = o
+			}
+		}
+	}
+	keep(s.Catalog.Objects())
+	s.Raft.Read(func(st *state.State) { keep(st.Objects()) })
+	return slices.SortedFunc(maps.Values(best), func(a, b *catalog.Object) int {
+		return strings.Compare(a.ObjectKey.String(), b.ObjectKey.String())
+	})
+}
+
+// Living returns the objects of one kind that are not deleted, by name.
+func Living(objects []*catalog.Object, kind catalog.ObjectKind) []*catalog.Object {
+	var out []*catalog.Object
+	for _, o := range objects {
+		if o.Kind == kind && !o.Deleted {
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
+// NameOf returns the name of an object, for [Page].
+func NameOf(o *catalog.Object) string { return o.Name }
+
+// AllAs returns the objects that this replica knows. If consistent is set, it returns the region's
+// Raft state with every write that was acknowledged before the call. That leaves out writes of other
+// regions that this region has not adopted yet, because each replica receives those at a different
+// time.
+func (s *Store) AllAs(ctx context.Context, consistent bool) ([]*catalog.Object, error) {
+	if !consistent {
+		return s.All(), nil
+	}
+	if err := s.Proposer.CatchUp(ctx); err != nil {
+		return nil, apierror.Refused(err)
+	}
+	var agreed []*catalog.Object
+	s.Raft.Read(func(st *state.State) { agreed = st.Objects() })
+	return agreed, nil
+}
+
+// Settle waits until this replica's Raft state has every acknowledged write of an object, and the
+// newest version that it has received from another region.
+func (s *Store) Settle(ctx context.Context, key catalog.ObjectKey) error {
+	if err := s.Proposer.CatchUp(ctx); err != nil {
+		return apierror.Refused(err)
+	}
+	return s.Adopt(ctx, key)
+}
+
+// Get returns an object that is not deleted, or an error that suggests existing names.
+func (s *Store) Get(kind catalog.ObjectKind, name string) (*catalog.Object, error) {
+	return Find(s.All(), kind, name)
+}
+
+// Find is like [Store.Get], for a given list of objects.
+func Find(objects []*catalog.Object, kind catalog.ObjectKind, name string) (*catalog.Object, error) {
+	var names []string
+	for _, o := range Living(objects, kind) {
+		if o.Name == name {
+			return o, nil
+		}
+		names = append(names, o.Name)
+	}
+	return nil, apierror.Missing(string(kind), name, names)
+}
+
+// Write stores a new version of an object, or deletes it if spec is nil, and returns the result. The
+// new version supersedes every version that this replica knows, including one that its region has not
+// adopted yet.
+func (s *Store) Write(ctx context.Context, key catalog.ObjectKey, spec any) (*catalog.Object, error) {
+	if err := s.Adopt(ctx, key); err != nil {
+		return nil, err
+	}
+	cmd := &state.PutObject{ObjectKey: key, Deleted: spec == nil}
+	if spec != nil {
+		b, err := json.Marshal(spec)
+		if err != nil {
+			return nil, apierror.Refused(err)
+		}
+		cmd.Spec = b
+	}
+	result, err := s.Propose(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	written, err := state.Value[catalog.ObjectVersion](result)
+	if err != nil {
+		return nil, apierror.Refused(err)
+	}
+	return &catalog.Object{ObjectKey: key, Version: written, Spec: cmd.Spec, Deleted: cmd.Deleted, Actor: s.Meta(ctx).Actor}, nil
+}
+
+// Delete deletes an object. It fails if there is none.
+func (s *Store) Delete(ctx context.Context, kind catalog.ObjectKind, name string) error {
+	o, err := s.Get(kind, name)
+	if err == nil {
+		_, err = s.Write(ctx, o.ObjectKey, nil)
+	}
+	return err
+}
+
+// Adopt makes this region hold the winning version of an object, if another region has written that. It fails if the
+// region rejects that version, because a later write would be acknowledged and then lost.
+func (s *Store) Adopt(ctx context.Context, key catalog.ObjectKey) error {
+	unseen := s.unseen(key)
+	if unseen == nil {
+		return nil
+	}
+	result, err := s.Propose(ctx, &state.MergeObjects{Objects: []catalog.Object{*unseen}})
+	if err != nil {
+		return err
+	}
+	report, err := state.Value[state.MergeReport](result)
+	if err != nil {
+		return apierror.Refused(err)
+	}
+	if len(report.Refused) > 0 {
+		no := report.Refused[0]
+		message := fmt.Sprintf("%s was last written in region %s, and this region rejects that version: %s", no.ObjectKey, no.Region, no.Reason)
+		return apierror.Refused(&state.Error{Code: state.ErrClock.Code, Message: message})
+	}
+	return nil
+}
+
+// unseen returns the winning version of an object if this region's Raft state lacks it.
+func (s *Store) unseen(key catalog.ObjectKey) *catalog.Object {
+	var held *catalog.Object
+	s.Raft.Read(func(st *state.State) { held = st.Object(key) })
+	if o := s.Catalog.Object(key); o != nil && (held == nil || o.Version.Compare(held.Version) > 0) {
+		return o
+	}
+	return nil
+}
+
+// MetaOf converts the version of an object for the operator API.
+func MetaOf(o *catalog.Object) *pb.ObjectMeta {
+	return &pb.ObjectMeta{
+		Generation: o.Version.Generation, Written: timestamppb.New(time.Unix(0, o.Version.HLC)),
+		Region: o.Version.Region, Actor: o.Actor,
+	}
+}
+
+// ActionOf returns whether writing a spec of the type T creates an object, changes it or leaves it unchanged, and the
+// object if it exists.
+func ActionOf[T any](s *Store, key catalog.ObjectKey, next T) (action string, old *catalog.Object) {
+	old, err := s.Get(key.Kind, key.Name)
+	if err != nil {
+		return "created", nil
+	}
+	var was T
+	if json.Unmarshal(old.Spec, &was) != nil || !bytes.Equal(EncodeSpec(was), EncodeSpec(next)) {
+		return "changed", old
+	}
+	return "unchanged", old
+}
+
+// StrictJSON reads one JSON value without unknown fields.
+func StrictJSON(what string, spec []byte, into any) error {
+	if len(spec) == 0 || len(spec) > catalog.MaxSpec {
+		return apierror.Invalid("%s: expected 1 to %d bytes of JSON, found %d", what, catalog.MaxSpec, len(spec))
+	}
+	dec := json.NewDecoder(bytes.NewReader(spec))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(into); err != nil {
+		return apierror.Invalid("%s: %v", what, err)
+	}
+	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+		return apierror.Invalid("%s: expected one JSON value, found more data after it", what)
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+// Package overload queues and refuses the calls that a replica has no CPU for, and reports a replica that drops work.
+package overload
+
+import (
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/problem"
+)
+
+var codeReplicaOverloaded = problem.Declare("replica-overloaded", problem.Warning, "Replica is overloaded",
+	"A replica [drops connections, calls or DNS queries](operations.md#a-replica-is-overloaded), because more arrive than it can serve.")
+
+// ReportFor is how long the problem lasts after work was dropped.
+const ReportFor = 5 * time.Second
+
+// Snapshot says which parts of a replica have dropped work within [ReportFor]. Peer and XDS are its TLS ports.
+type Snapshot struct{ Peer, XDS, Certificates, Streams, DNS, PublicDNS bool }
+
+// Examine implements [feature.Snapshot].
+func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
+	var dropped []string
+	add := func(overloaded bool, work string) {
+		if overloaded {
+			dropped = append(dropped, work)
+		}
+	}
+	add(s.Peer, "new connections to its peer port")
+	add(s.XDS, "new connections to its xDS port")
+	add(s.Certificates, "requests for certificates")
+	add(s.Streams, "new xDS streams")
+	add(s.DNS, "DNS queries")
+	add(s.PublicDNS, "DNS queries for the public zone")
+	if len(dropped) == 0 {
+		return nil
+	}
+	return []feature.Examination{{Name: "the load of the replicas", Problems: []feature.Problem{{
+		Severity: feature.Warning,
+		Code:     codeReplicaOverloaded,
+		Subject:  "replica " + f.Replica,
+		Affects:  feature.OfRegion(f.Region),
+		Expected: "it serves all its clients",
+		Found:    "it drops " + strings.Join(dropped, " and ") + ", because too many are waiting",
+		Action: "if many clients have just started or reconnected, wait, because they retry. " +
+			"Otherwise give it more CPU, add replicas, or find the clients that cause the load",
+	}}}}
+}

@@ -1,0 +1,95 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/state"
+)
+
+// termStep is how much the term grows with each lease. A lease, stored in Raft, names the replica that reports a cluster's
+// health. The terms between two leases are for takeovers without a Raft leader.
+const termStep = 256
+
+// ownership says which replica reports the health of a cluster, and in which term.
+type ownership struct {
+	owner string
+	term  uint64
+}
+
+// currentOwner determines which replica reports the health of a cluster, and in which term.
+//
+// Health changes must keep flowing when the region has lost its quorum, and all receivers must agree on whose changes win.
+// Normally the owner is the holder of the lease in Raft. While there is a leader, even a dead holder stays the owner, because the
+// leader is about to move the lease. Without a leader, the first live replica of the cluster by name takes over on its own.
+//
+// Replicas can disagree about which of them are alive, so two may take over at once. Each adds its rank to the term, so their
+// versions never collide and the higher term wins everywhere. The rank is limited by termStep, so that the next lease supersedes
+// the takeover.
+func currentOwner(lease catalog.Cluster, replicas []catalog.Replica, alive func(name string) bool, haveLeader bool) ownership {
+	leased := ownership{lease.HealthOwner, lease.HealthTerm}
+	if haveLeader || alive(lease.HealthOwner) {
+		return leased
+	}
+	for rank, name := range candidates(lease.Name, replicas) {
+		if alive(name) && rank < termStep-1 {
+			return ownership{name, lease.HealthTerm + 1 + uint64(rank)}
+		}
+	}
+	return leased
+}
+
+// Successor returns the replica that should get a cluster's lease: the holder if it is alive, else the first
+// live replica of the cluster by name, else none.
+func Successor(lease catalog.Cluster, replicas []catalog.Replica, alive func(name string) bool) string {
+	names := candidates(lease.Name, replicas)
+	if slices.Contains(names, lease.HealthOwner) && alive(lease.HealthOwner) {
+		return lease.HealthOwner
+	}
+	for _, name := range names {
+		if alive(name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// candidates are the names of a cluster's replicas in order.
+func candidates(cluster string, replicas []catalog.Replica) []string {
+	var names []string
+	for i := range replicas {
+		if replicas[i].Cluster == cluster {
+			names = append(names, replicas[i].Name)
+		}
+	}
+	slices.SortFunc(names, strings.Compare)
+	return names
+}
+
+// Raft is the state of the region.
+type Raft interface {
+	Read(func(*state.State))
+	Meta() state.Meta
+	Propose(context.Context, state.Meta, state.Command) (state.Result, error)
+}
+
+// GrantLeases assigns a new health owner to each cluster whose owner is gone.
+func GrantLeases(ctx context.Context, raft Raft, replicas []catalog.Replica, alive func(string) bool) error {
+	var clusters []*catalog.Cluster
+	raft.Read(func(s *state.State) { clusters = s.Clusters() })
+	var errs []error
+	for _, c := range clusters {
+		next := Successor(*c, replicas, alive)
+		if next == "" || next == c.HealthOwner {
+			continue
+		}
+		_, err := raft.Propose(ctx, raft.Meta(), &state.GrantLease{Cluster: c.Name, Owner: next, Expect: &c.HealthTerm})
+		if err != nil && !errors.Is(err, state.ErrConflict) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,71 @@
+package reachability
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/problem"
+)
+
+var codeClusterUnreachable = problem.Declare("cluster-unreachable", problem.Error, "Cluster's replicas are unreachable",
+	"[No replica of a cluster answers](operations.md#a-cluster-is-unreachable), although its region does.",
+	problem.Timeout, problem.OfPlace)
+
+// Snapshot has the clusters whose endpoints this replica probes, by name.
+type Snapshot map[string]ProbedCluster
+
+// ProbedCluster is a cluster whose replicas are unreachable.
+type ProbedCluster struct {
+	Region string
+	Since  time.Time
+	// Answering is the number of its endpoints that pass their probes.
+	Answering int
+}
+
+// Snapshot returns the observer's part of "federator check".
+func (o *Observer) Snapshot() feature.Snapshot {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s := Snapshot{}
+	for name, c := range o.clusters {
+		s[name] = ProbedCluster{Region: c.region, Since: c.since, Answering: c.answering}
+	}
+	return s
+}
+
+// Examine reports the unreachable clusters that have endpoints. An unreachable region is reported as a whole, by package diagnose.
+func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	e := feature.Examination{Name: "reachability of clusters", Skipped: true}
+	if len(s) == 0 {
+		return []feature.Examination{e}
+	}
+	endpoints := map[string]int{}
+	for _, service := range facts.Services {
+		for _, b := range service.Backends {
+			endpoints[b.Set.Cluster] += len(b.Set.Endpoints)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		c := s[name]
+		if endpoints[name] == 0 || facts.Conditions.Reach[c.Region] != catalog.Reachable {
+			continue
+		}
+		e.Problems = append(e.Problems, feature.Problem{
+			Severity: feature.Error,
+			Code:     codeClusterUnreachable,
+			Subject:  "cluster " + name + " of " + c.Region,
+			Affects:  feature.OfCluster(name),
+			Since:    c.Since,
+			Expected: "a replica of the cluster answers heartbeats",
+			Found: fmt.Sprintf("none does; %d of its %d endpoints answer; those that fail get no traffic, and no new ones are published",
+				c.Answering, endpoints[name]),
+			Action: "check whether its replicas are running and reachable: federator members. Only if the cluster is permanently gone, " +
+				"remove each of its replicas with federator leave NAME in region " + c.Region + ", and then run federator cluster delete " + name,
+		})
+	}
+	return []feature.Examination{e}
+}

@@ -1,0 +1,183 @@
+package acme
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature/apierror"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/ingress/zonerecords"
+	"github.com/federator/federator/internal/api/acmepb"
+)
+
+const (
+	// maxKeys keeps the keys, together with the others of a backup, within the 64 KiB that can be sealed.
+	maxKeys     = 100
+	secretBytes = 32
+)
+
+// key is a TSIG key, as it is sealed.
+type key struct {
+	Name    string    `json:"name"`
+	Secret  []byte    `json:"secret"`
+	Created time.Time `json:"created"`
+}
+
+// describe leaves the secret out.
+func (k key) describe() *acmepb.Key {
+	name := zonerecords.ParseKeyName(k.Name)
+	return &acmepb.Key{Namespace: name.Namespace, Name: name.Name, Cluster: name.Cluster, TsigName: k.Name, Created: timestamppb.New(k.Created)}
+}
+
+func indexOf(keys []key, name string) int {
+	return slices.IndexFunc(keys, func(k key) bool { return k.Name == name })
+}
+
+// keyring is one generation of the vault. It is never changed.
+type keyring struct {
+	keys       []key
+	generation uint64
+}
+
+// keys decodes each generation only once, because it runs before a message is authenticated.
+func (s *Service) keys() (keys []key, generation uint64, err error) {
+	content, generation, err := s.Vault.Open()
+	if err != nil || content == nil {
+		return nil, generation, err
+	}
+	if known := s.decoded.Load(); known != nil && known.generation == generation {
+		return known.keys, generation, nil
+	}
+	if err := json.Unmarshal(content, &keys); err != nil {
+		return nil, generation, err
+	}
+	s.decoded.Store(&keyring{keys, generation})
+	return keys, generation, nil
+}
+
+// secretOf returns nil for an unknown key.
+func (s *Service) secretOf(name string) []byte {
+	keys, _, _ := s.keys() // check reports a secret that cannot be opened
+	if i := indexOf(keys, name); i >= 0 {
+		return keys[i].Secret
+	}
+	return nil
+}
+
+// changeKeys writes the audit entry first, so that no change is without one.
+func (s *Service) changeKeys(ctx context.Context, entry *state.Audit, change func([]key) ([]key, error)) error {
+	for audited := false; ; audited = true {
+		if err := s.Raft.CatchUp(ctx); err != nil {
+			return apierror.Refused(err)
+		}
+		keys, generation, err := s.keys()
+		if err != nil {
+			return apierror.Unmet("LOCKED", "this replica cannot unseal the keys: %v; if it has just joined, try again in a few seconds", err)
+		}
+		if keys, err = change(slices.Clone(keys)); err != nil {
+			return err
+		}
+		content, _ := json.Marshal(keys) // it has only texts and times
+		write, err := s.Vault.Seal(content, generation)
+		if err == nil && !audited {
+			_, err = s.Raft.Propose(ctx, s.Caller(ctx), entry)
+		}
+		if err == nil {
+			_, err = s.Raft.Propose(ctx, s.Caller(ctx), write)
+		}
+		if !errors.Is(err, state.ErrConflict) {
+			return apierror.Refused(err)
+		}
+	}
+}
+
+type keysServer struct {
+	acmepb.UnimplementedKeysServer
+	service *Service
+}
+
+func (k keysServer) nameOf(r *acmepb.KeyRequest) (zonerecords.KeyName, error) {
+	name := zonerecords.KeyName{Name: r.GetName(), Namespace: r.GetNamespace(), Cluster: k.service.Self.Cluster}
+	if err := errors.Join(catalog.ValidateLabel("namespace", name.Namespace), catalog.ValidateLabel("name", name.Name)); err != nil {
+		return name, apierror.Invalid("%v", err)
+	}
+	return name, nil
+}
+
+// Create implements [acmepb.KeysServer].
+func (k keysServer) Create(ctx context.Context, r *acmepb.KeyRequest) (*acmepb.Key, error) {
+	name, err := k.nameOf(r)
+	if err != nil {
+		return nil, err
+	}
+	if k.service.Zone.Zone == "" {
+		return nil, apierror.Unmet("NO_ZONE", "this replica has no public zone; set publicDNS.zone and publicDNS.updateListen in its configuration")
+	}
+	if err := k.service.RequireProtocol(zonerecords.Protocol); err != nil {
+		return nil, apierror.Refused(err)
+	}
+	created := key{Name: name.String(), Secret: make([]byte, secretBytes), Created: time.Now().UTC().Truncate(time.Second)}
+	_, _ = rand.Read(created.Secret) // it never fails
+	err = k.service.changeKeys(ctx, &state.Audit{Action: "acme-key-create", Target: created.Name}, func(keys []key) ([]key, error) {
+		switch {
+		case indexOf(keys, created.Name) >= 0:
+			return nil, apierror.Unmet("EXISTS", "key %s/%s exists, and its secret cannot be shown again; choose another name, "+
+				"or first run: federator ingress acme-key delete %[1]s/%[2]s", name.Namespace, name.Name)
+		case len(keys) >= maxKeys:
+			return nil, apierror.Unmet("LIMIT", "the region has %d keys, which is the limit; delete one", maxKeys)
+		}
+		return append(keys, created), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	answer := created.describe()
+	answer.Secret = base64.StdEncoding.EncodeToString(created.Secret)
+	return answer, nil
+}
+
+// List implements [acmepb.KeysServer].
+func (k keysServer) List(context.Context, *acmepb.ListKeysRequest) (*acmepb.ListKeysResponse, error) {
+	keys, _, err := k.service.keys()
+	if err != nil {
+		return nil, apierror.Unmet("LOCKED", "this replica cannot unseal the keys: %v; see federator check", err)
+	}
+	answer := &acmepb.ListKeysResponse{}
+	for _, key := range keys {
+		answer.Keys = append(answer.Keys, key.describe())
+	}
+	return answer, nil
+}
+
+// Delete implements [acmepb.KeysServer].
+func (k keysServer) Delete(ctx context.Context, r *acmepb.KeyRequest) (deleted *acmepb.Key, err error) {
+	name, err := k.nameOf(r)
+	if err != nil {
+		return nil, err
+	}
+	err = k.service.changeKeys(ctx, &state.Audit{Action: "acme-key-delete", Target: name.String()}, func(keys []key) ([]key, error) {
+		i := indexOf(keys, name.String())
+		if i < 0 {
+			var known []string
+			for _, other := range keys {
+				known = append(known, other.Name)
+			}
+			return nil, apierror.Missing("key", name.String(), known)
+		}
+		deleted = keys[i].describe()
+		return slices.Delete(keys, i, i+1), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	removeAll := func([]zonerecords.Challenge) []zonerecords.Challenge { return nil }
+	return deleted, apierror.Refused(k.service.changeChallenges(ctx, k.service.Caller(ctx), name, removeAll))
+}

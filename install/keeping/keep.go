@@ -1,0 +1,150 @@
+// Package keeping is the command line's side of kept names: it asks for one, prints the manifests of the full form, and finds
+// the names that "check" reports or that a removal would break.
+package keeping
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/kube/imports"
+	"github.com/federator/federator/kube/installed"
+	"github.com/federator/federator/kube/keptname"
+	"github.com/federator/federator/kube/laptop"
+)
+
+const pollInterval = 250 * time.Millisecond
+
+func asking(form catalog.KeptName) map[string]string {
+	return map[string]string{keptname.Annotation: string(form)}
+}
+
+// Refusal is the error for a Service whose name cannot be kept.
+type Refusal struct{ service, why string }
+
+func (r *Refusal) Error() string { return "the name of " + r.service + " cannot be kept: " + r.why }
+
+// Check returns a [Refusal] if the name of a Service cannot be kept in a form. A Service that cannot be read is left to the
+// export, which explains why.
+func Check(ctx context.Context, c *laptop.Cluster, namespace, name string, form catalog.KeptName) error {
+	service, err := c.Core.CoreV1().Services(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil
+	}
+	d := keptname.Decide(asking(form), service, nil)
+	switch {
+	case d.Form == "":
+		return &Refusal{namespace + "/" + name, d.Message}
+	case form == catalog.KeptFull && d.Form != form && !d.ListsOwnPods:
+		return &Refusal{namespace + "/" + name, "the full form needs changes to the Service, which selects its pods itself; to see them, run " +
+			installed.TargetOf(c).Federator("export "+name+" -n "+namespace, "--keep-name=full --print")}
+	}
+	return nil
+}
+
+// Set changes the annotation of a ServiceExport, and waits until the replicas have acted on it. An empty form removes it.
+// Set returns the form in effect, and its description.
+func Set(ctx context.Context, c *laptop.Cluster, namespace, name string, form catalog.KeptName) (catalog.KeptName, string, error) {
+	var value *catalog.KeptName // null removes the annotation
+	if form != "" {
+		value = &form
+	}
+	patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{keptname.Annotation: value}}})
+	client := c.MCS.MulticlusterV1beta1().ServiceExports(namespace)
+	export, err := client.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: imports.FieldManager + "-cli"})
+	for err == nil {
+		var want keptname.Decision
+		if want, err = decisionOf(ctx, c, export); err != nil {
+			break
+		}
+		found := meta.FindStatusCondition(export.Status.Conditions, keptname.Condition)
+		switch {
+		case found == nil && !want.Asked():
+			return "", "", nil
+		case want.Asked() && want.Form == "":
+			return "", "", &Refusal{namespace + "/" + name, want.Message}
+		case found != nil && found.Reason == want.Reason:
+			return want.Form, found.Message, nil
+		case !wait.For(ctx, pollInterval):
+			why := "no replica has reported on it; the replicas must run release 0.7.0 or later"
+			if found != nil {
+				why = found.Message
+			}
+			return "", "", fmt.Errorf("context %s: the annotation %s of ServiceExport %s/%s is changed, but is not in effect yet: %s",
+				c.Context, keptname.Annotation, namespace, name, why)
+		}
+		export, err = client.Get(ctx, name, metav1.GetOptions{})
+	}
+	return "", "", fmt.Errorf("context %s: keep the name of %s/%s: %w", c.Context, namespace, name, err)
+}
+
+// decisionOf returns what the replicas will decide. An annotation does not change an object's generation, so only that tells
+// whether a condition is up to date.
+func decisionOf(ctx context.Context, c *laptop.Cluster, export *mcsv1beta1.ServiceExport) (keptname.Decision, error) {
+	service, err := c.Core.CoreV1().Services(export.Namespace).Get(ctx, export.Name, metav1.GetOptions{})
+	if err != nil {
+		return keptname.Decision{}, err
+	}
+	d := keptname.Decide(export.Annotations, service, nil)
+	if d.Form != catalog.KeptFull { // the slices matter only for the full form
+		return d, nil
+	}
+	own, err := slicesOf(ctx, c, export.Namespace, export.Name)
+	return keptname.Decide(export.Annotations, service, own), err
+}
+
+// Exportable returns the Services of a namespace that "export --all" exports, in order. It leaves out those that have no
+// endpoints of their own to offer, and those that only select the pods of another.
+func Exportable(ctx context.Context, c *laptop.Cluster, namespace string) ([]string, error) {
+	list, err := c.Core.CoreV1().Services(namespace).List(ctx, metav1.ListOptions{LabelSelector: "!" + imports.LabelImport})
+	if err != nil {
+		return nil, fmt.Errorf("context %s: list the Services of namespace %s: %w", c.Context, namespace, err)
+	}
+	selectsForAnother := map[string]bool{}
+	for i := range list.Items {
+		selectsForAnother[keptname.PodsService(&list.Items[i])] = true
+	}
+	var names []string
+	for _, s := range list.Items {
+		isAPIServer := namespace == metav1.NamespaceDefault && s.Name == "kubernetes"
+		if s.Spec.Type != corev1.ServiceTypeExternalName && !selectsForAnother[s.Name] && !isAPIServer {
+			names = append(names, s.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil, fmt.Errorf("context %s has no Service to export in namespace %s; see kubectl --context %[1]s -n %[2]s get services",
+			c.Context, namespace)
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// CheckRemoval returns an error if the name of a Service would stop working without its kept name.
+func CheckRemoval(ctx context.Context, c *laptop.Cluster, namespace, name string) error {
+	export, err := c.MCS.MulticlusterV1beta1().ServiceExports(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil || export.Annotations[keptname.Annotation] == "" {
+		return nil // the removal itself reports an export that cannot be read
+	}
+	why, err := dependence(ctx, c, namespace, name)
+	switch {
+	case apierrors.IsNotFound(err):
+	case err != nil:
+		return fmt.Errorf("context %s: cannot tell whether the name %s.%s works without federator: %w; pass --force to go on anyway",
+			c.Context, name, namespace, err)
+	case why != "":
+		return fmt.Errorf("context %s: the name %s.%s would stop working, because %s; give the Service its own ready pods first, or pass --force",
+			c.Context, name, namespace, why)
+	}
+	return nil
+}

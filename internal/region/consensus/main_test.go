@@ -1,9 +1,0 @@
-package consensus
-
-import (
-	"testing"
-
-	"github.com/federator/federator/internal/test/leaks"
-)
-
-func TestMain(m *testing.M) { leaks.Main(m) }

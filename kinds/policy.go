@@ -1,0 +1,144 @@
+package kinds
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kindindex"
+	"github.com/federator/federator/locality"
+)
+
+// ResolutionPolicyKind declares the kind ResolutionPolicy.
+func ResolutionPolicyKind() *Kind {
+	return Declare(Declaration[catalog.Policy]{
+		Info: Info{
+			Name: KindResolutionPolicy, Plural: "resolutionpolicies", Aliases: []string{"policy", "policies", "respol"}, ShortForm: "Policy",
+			Namespaced: true, GlobalName: catalog.DefaultPolicy, StoredAs: catalog.KindPolicy, Role: catalog.RoleOperator,
+			Kubernetes: Resource{Component: kindindex.Core}, // package intents reads it
+		},
+		Validate: locality.ValidatePolicy,
+		Read:     readPolicy,
+		Print:    printPolicy,
+		Columns: []Column[catalog.Policy]{
+			{"REGION ORDER", func(p catalog.Policy) string { return Commas(p.RegionOrder, "") }},
+			{"WEIGHTS", func(p catalog.Policy) string { return Commas(Pairs(p.Weights), "") }},
+			{"FAILOVER REGIONS", func(p catalog.Policy) string { return Commas(p.FailoverRegions, "all") }},
+		},
+	})
+}
+
+// policySpec is the spec of the ResolutionPolicy CRD. It names its service, and it has lists where
+// [catalog.Policy] has maps.
+type policySpec struct {
+	Service                 string                  `json:"service,omitempty"`
+	RegionOrder             []string                `json:"regionOrder,omitempty"`
+	RegionOrderFrom         []regionOrderFrom       `json:"regionOrderFrom,omitempty"`
+	FixedOrder              bool                    `json:"fixedOrder,omitempty"`
+	Weights                 []weight                `json:"weights,omitempty"`
+	OverprovisioningPercent uint32                  `json:"overprovisioningPercent,omitempty"`
+	PanicThresholdPercent   *uint32                 `json:"panicThresholdPercent,omitempty"`
+	FailoverRegions         []string                `json:"failoverRegions,omitempty"`
+	Ramp                    *catalog.Duration       `json:"ramp,omitempty"`
+	Safety                  *catalog.Safety         `json:"safety,omitempty"`
+	RegionGroups            [][]string              `json:"regionGroups,omitempty"`
+	SpreadWithin            *catalog.Duration       `json:"spreadWithin,omitempty"`
+	Capacity                *capacitySpec           `json:"capacity,omitempty"`
+	Failback                *catalog.Failback       `json:"failback,omitempty"`
+	OutsideTraffic          *catalog.OutsideTraffic `json:"outsideTraffic,omitempty"`
+	SkipProbes              bool                    `json:"skipProbes,omitempty"`
+	TestRequest             *catalog.TestRequest    `json:"testRequest,omitempty"`
+}
+
+type capacitySpec struct {
+	RequestsPerEndpoint uint32             `json:"requestsPerEndpoint"`
+	UnreportedDemand    []unreportedDemand `json:"unreportedDemand,omitempty"`
+	Load                *catalog.LoadQuery `json:"load,omitempty"`
+}
+
+type unreportedDemand struct {
+	From              string `json:"from"`
+	RequestsPerSecond uint32 `json:"requestsPerSecond"`
+}
+
+type regionOrderFrom struct {
+	From  string   `json:"from"`
+	Order []string `json:"order"`
+}
+
+type weight struct {
+	Place  string  `json:"place"`
+	Weight *uint32 `json:"weight"` // a missing weight must not be read as 0, which removes the locality
+}
+
+func readPolicy(d *Document) catalog.Policy {
+	var s policySpec
+	d.Decode(d.Spec, "spec", &s)
+	p := catalog.Policy{
+		RegionOrder: s.RegionOrder, RegionOrderFrom: map[string][]string{}, Weights: map[string]uint32{}, FailoverRegions: s.FailoverRegions,
+		FixedOrder:              s.FixedOrder,
+		OverprovisioningPercent: s.OverprovisioningPercent, PanicThresholdPercent: s.PanicThresholdPercent, Ramp: s.Ramp, Safety: s.Safety,
+		RegionGroups: s.RegionGroups, SpreadWithin: s.SpreadWithin, Failback: s.Failback, OutsideTraffic: s.OutsideTraffic,
+		SkipProbes: s.SkipProbes, TestRequest: s.TestRequest,
+	}
+	if !d.OK() {
+		return p
+	}
+	if namespace, _, ok := strings.Cut(d.Name, "/"); ok && s.Service != "" {
+		d.Name = namespace + "/" + s.Service
+	} else if s.Service != "" {
+		d.Fail(Locate(d.Spec, []string{"service"}), "spec.service: a policy for one service requires metadata.namespace")
+	}
+	for _, o := range s.RegionOrderFrom {
+		if _, repeated := p.RegionOrderFrom[o.From]; repeated || o.Order == nil {
+			d.Fail(Locate(d.Spec, []string{"regionOrderFrom"}), "spec.regionOrderFrom: expected one entry with an order for %q", o.From)
+		}
+		p.RegionOrderFrom[o.From] = o.Order
+	}
+	for _, w := range s.Weights {
+		if _, repeated := p.Weights[w.Place]; repeated || w.Weight == nil {
+			d.Fail(Locate(d.Spec, []string{"weights"}), "spec.weights: expected one entry with a weight for %q", w.Place)
+			continue
+		}
+		p.Weights[w.Place] = *w.Weight
+	}
+	if s.Capacity != nil {
+		p.Capacity = readCapacity(d, s.Capacity)
+	}
+	return p
+}
+
+func readCapacity(d *Document, s *capacitySpec) *catalog.Capacity {
+	c := &catalog.Capacity{RequestsPerEndpoint: s.RequestsPerEndpoint, UnreportedDemand: map[string]uint32{}, Load: s.Load}
+	for _, u := range s.UnreportedDemand {
+		if _, repeated := c.UnreportedDemand[u.From]; repeated {
+			d.Fail(Locate(d.Spec, []string{"capacity", "unreportedDemand"}), "spec.capacity.unreportedDemand: expected one entry for %q", u.From)
+		}
+		c.UnreportedDemand[u.From] = u.RequestsPerSecond
+	}
+	return c
+}
+
+func printPolicy(name string, p catalog.Policy) any {
+	s := policySpec{
+		RegionOrder: p.RegionOrder, FixedOrder: p.FixedOrder, FailoverRegions: p.FailoverRegions,
+		OverprovisioningPercent: p.OverprovisioningPercent, PanicThresholdPercent: p.PanicThresholdPercent, Ramp: p.Ramp, Safety: p.Safety,
+		RegionGroups: p.RegionGroups, SpreadWithin: p.SpreadWithin, Failback: p.Failback, OutsideTraffic: p.OutsideTraffic,
+		SkipProbes: p.SkipProbes, TestRequest: p.TestRequest,
+	}
+	if c := p.Capacity; c != nil {
+		s.Capacity = &capacitySpec{RequestsPerEndpoint: c.RequestsPerEndpoint, Load: c.Load}
+		for _, from := range slices.Sorted(maps.Keys(c.UnreportedDemand)) {
+			s.Capacity.UnreportedDemand = append(s.Capacity.UnreportedDemand, unreportedDemand{from, c.UnreportedDemand[from]})
+		}
+	}
+	_, s.Service, _ = strings.Cut(name, "/")
+	for _, from := range slices.Sorted(maps.Keys(p.RegionOrderFrom)) {
+		s.RegionOrderFrom = append(s.RegionOrderFrom, regionOrderFrom{from, append([]string{}, p.RegionOrderFrom[from]...)})
+	}
+	for _, place := range slices.Sorted(maps.Keys(p.Weights)) {
+		s.Weights = append(s.Weights, weight{place, new(p.Weights[place])})
+	}
+	return s
+}

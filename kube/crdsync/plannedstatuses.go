@@ -1,0 +1,45 @@
+package crdsync
+
+import (
+	"log/slog"
+	"sync"
+
+	"github.com/federator/federator/kube/writelimit"
+)
+
+// PlannedStatuses is a [StatusWriter] for a controller that plans the statuses of all its objects at once.
+type PlannedStatuses struct {
+	*StatusWriter
+	mu     sync.Mutex
+	wanted map[Key]*StatusUpdate
+}
+
+// NewPlannedStatuses returns a writer that writes only while leading returns true.
+func NewPlannedStatuses(limit *writelimit.Limiter, log *slog.Logger, leading func() bool) *PlannedStatuses {
+	p := &PlannedStatuses{}
+	p.StatusWriter = NewStatusWriter(limit, log, func(key Key) *StatusUpdate {
+		if !leading() {
+			return nil
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.wanted[key]
+	})
+	return p
+}
+
+// Replace queues the updates of a new plan, and drops those of the previous plan that are not written yet.
+func (p *PlannedStatuses) Replace(updates []*StatusUpdate) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	before := p.wanted
+	p.wanted = make(map[Key]*StatusUpdate, len(updates))
+	for _, u := range updates {
+		key := Key{u.Kind, u.Object.GetNamespace(), u.Object.GetName()}
+		p.wanted[key] = u
+		p.Add(key)
+	}
+	for key := range before {
+		p.Add(key) // so that the writer forgets the object if it needs no update any more
+	}
+}

@@ -1,0 +1,220 @@
+package definition
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/pemfile"
+	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/machine/lease"
+	"github.com/federator/federator/source/file"
+)
+
+// The limits of a registration file.
+const (
+	MaxBytes    = 256 << 10
+	MaxServices = lease.MaxRegistrations // also of a directory
+	MaxChecks   = 16                     // of one service
+)
+
+// Options say where a definition is used.
+type Options struct {
+	// Read reads the files that a definition names, such as a caFile.
+	Read file.ReadFile
+	// ProvidesTTLFile lets a TTL check omit its file.
+	ProvidesTTLFile bool
+}
+
+// Parse reads a registration file: one or more YAML documents, or JSON. A document is a service or a list of
+// services. The error is a [strictyaml.Mistakes], unless the file is too big, empty or not text.
+func Parse(data []byte, o Options) ([]Service, error) {
+	if len(data) > MaxBytes {
+		return nil, fmt.Errorf("expected at most %d bytes, found more; split the file", MaxBytes)
+	}
+	data = pemfile.Text(data)
+	if problem := strictyaml.Unreadable(data); problem != "" {
+		return nil, errors.New(problem)
+	}
+	r := newReader(o)
+	decoder := yamlinput.NewDecoder(strictyaml.UnescapeSlashes(data))
+	for {
+		doc, err := decoder.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, notYAML(data, err)
+		}
+		if len(doc.Content) == 1 && !strictyaml.IsNull(doc.Content[0]) {
+			r.document(doc.Content[0])
+		}
+	}
+	switch {
+	case !r.OK():
+		return nil, strictyaml.Mistakes(strictyaml.Explained(data, r.Mistakes()))
+	case len(r.services) == 0:
+		return nil, errors.New(`the file is empty; expected "service:" and "ports:". To withdraw its services, delete the file`)
+	}
+	return r.services, nil
+}
+
+func notYAML(data []byte, err error) error {
+	if refused, ok := errors.AsType[*yamlinput.Error](err); ok {
+		return strictyaml.Mistakes{{Line: refused.Line, Reason: refused.Reason}}
+	}
+	if causes := strictyaml.Explained(data, nil); len(causes) > 0 {
+		return strictyaml.Mistakes(causes)
+	}
+	return strictyaml.Mistakes{{Reason: "not valid YAML: " + strings.TrimPrefix(err.Error(), "yaml: ")}}
+}
+
+// reader collects the services and the mistakes of one file.
+type reader struct {
+	*strictyaml.Reader
+	Options
+	services []Service
+	lines    map[string]int // by the key of each service
+}
+
+func newReader(o Options) *reader {
+	if o.Read == nil {
+		o.Read = func(string) ([]byte, error) { return nil, errors.New("no other file can be read here") }
+	}
+	return &reader{Reader: strictyaml.NewReader(strictyaml.MaxErrors), Options: o, lines: map[string]int{}}
+}
+
+const convertConsul = "convert it with: federator services convert --from consul --to registration -f FILE"
+
+func (r *reader) document(n *yaml.Node) {
+	named := strictyaml.ValueOf(n, "service")
+	switch {
+	case n.Kind == yaml.SequenceNode:
+		r.List(n, "", MaxServices, func(n *yaml.Node, _ string) { r.add(n) })
+	case named != nil && named.Kind == yaml.MappingNode:
+		r.Fail(n, "service: expected NAMESPACE/NAME; if this is a service definition of Consul, %s", convertConsul)
+	case named == nil && strictyaml.ValueOf(n, "services") != nil:
+		r.Fail(n, `expected "service:", found "services:"; a services file belongs to the replicas. If this is Consul's, %s`, convertConsul)
+	default:
+		r.add(n)
+	}
+}
+
+func (r *reader) add(n *yaml.Node) {
+	if len(r.services) == MaxServices {
+		r.Fail(n, "expected at most %d services", MaxServices)
+		return
+	}
+	s := r.service(n)
+	if line, twice := r.lines[s.Key()]; twice && r.OK() {
+		r.Fail(n, "%s is given twice, first on line %d", s.Key(), line)
+	}
+	r.lines[s.Key()] = n.Line
+	r.services = append(r.services, s)
+}
+
+func (r *reader) service(n *yaml.Node) Service {
+	s := Service{Weight: 1}
+	found := r.Fields(n, "", []strictyaml.Field{
+		strictyaml.Required("service", func(n *yaml.Node, at string) { s.Name = strictyaml.Parsed(r.Reader, n, at, catalog.ParseServiceName) }),
+		strictyaml.Optional("address", func(n *yaml.Node, at string) { s.Address = strictyaml.Parsed(r.Reader, n, at, parseAddress) }),
+		strictyaml.Optional("zone", func(n *yaml.Node, at string) { s.Zone = strictyaml.Parsed(r.Reader, n, at, parseZone) }),
+		strictyaml.Optional("weight", func(n *yaml.Node, at string) { s.Weight = uint32(r.integer(n, at, 1, 65535)) }),
+		strictyaml.Required("ports", func(n *yaml.Node, at string) { s.Ports = r.ports(n, at) }),
+		strictyaml.Optional("checks", func(n *yaml.Node, at string) {
+			r.List(n, at, MaxChecks, func(n *yaml.Node, at string) { s.Checks = append(s.Checks, r.check(n, at, s.Ports)) })
+		}),
+	})
+	if port, ok := firstTCP(s.Ports); ok && found["checks"] == nil {
+		s.Checks = []Check{{Check: defaultTiming(), Number: port.Number}}
+		s.Checks[0].Kind = catalog.CheckTCP
+	}
+	return s
+}
+
+func (r *reader) ports(n *yaml.Node, at string) []catalog.Port {
+	service := with(mapping(), "headless", scalar("true")) // which may have no ports
+	ports := r.asServicesFile(n, "ports", at, with(service, "ports", n)).Ports
+	if err := lease.ValidatePorts(ports); err != nil && r.OK() {
+		r.Fail(n, "%s: %v", at, err)
+	}
+	return ports
+}
+
+// asServicesFile reads some fields of a service as a services file does. Mistakes about the field are reported at n.
+func (r *reader) asServicesFile(n *yaml.Node, field, at string, service *yaml.Node) catalog.EndpointSet {
+	with(service, "name", scalar("a/a"))
+	with(service, "endpoints", sequence())
+	parsed, err := file.ParseNode(with(mapping(), "services", sequence(service)), "a", r.Read)
+	if err == nil {
+		return parsed.Sets[0]
+	}
+	mistakes, ok := errors.AsType[file.Mistakes](err)
+	if !ok {
+		r.Fail(n, "%s: %v", at, err)
+	}
+	for _, m := range mistakes {
+		where := n
+		if m.Line != 0 {
+			where = &yaml.Node{Line: m.Line, Column: m.Column}
+		}
+		r.Fail(where, "%s", strings.ReplaceAll(m.Reason, "services[0]."+field, at))
+	}
+	return catalog.EndpointSet{}
+}
+
+func (r *reader) integer(n *yaml.Node, at string, low, high int) int {
+	return strictyaml.Parsed(r.Reader, n, at, func(s string) (int, error) {
+		v, ok := yamlinput.WholeNumber(s)
+		if !ok || v < int64(low) || v > int64(high) {
+			return 0, fmt.Errorf("%s: expected a whole number from %d to %d, found %q", at, low, high, strictyaml.Clip(s))
+		}
+		return int(v), nil
+	})
+}
+
+func parseZone(s string) (string, error) { return s, catalog.ValidateLabel("zone", s) }
+
+func parseAddress(s string) (netip.Addr, error) {
+	a, err := netip.ParseAddr(s)
+	a = a.Unmap()
+	if err != nil || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
+		return netip.Addr{}, fmt.Errorf("address %q: expected one IP address of this machine, without a port", strictyaml.Clip(s))
+	}
+	return a, nil
+}
+
+func scalar(value string) *yaml.Node {
+	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
+}
+
+func sequence(items ...*yaml.Node) *yaml.Node {
+	return &yaml.Node{Kind: yaml.SequenceNode, Tag: "!!seq", Content: items}
+}
+
+func mapping() *yaml.Node { return &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"} }
+
+// with adds an entry to a mapping, and returns the mapping.
+func with(m *yaml.Node, key string, value *yaml.Node) *yaml.Node {
+	m.Content = append(m.Content, scalar(key), value)
+	return m
+}
+
+// without returns a copy of a mapping without the first entry of a key, and that entry's value or nil.
+func without(m *yaml.Node, key string) (rest, value *yaml.Node) {
+	for i := 0; m.Kind == yaml.MappingNode && i+1 < len(m.Content); i += 2 {
+		if m.Content[i].Value == key {
+			rest := *m
+			rest.Content = slices.Concat(m.Content[:i], m.Content[i+2:])
+			return &rest, m.Content[i+1]
+		}
+	}
+	return m, nil
+}

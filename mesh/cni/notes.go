@@ -1,0 +1,71 @@
+package cni
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/federator/federator/mesh/capture"
+)
+
+// NotesDirectory is where the daemon leaves notes for the plugin. It has this path on the node and in the daemon's pod.
+const NotesDirectory = "/run/federator-cni"
+
+// notes is a directory with a file for each pod that waits for capture, named by its UID.
+type notes string
+
+var uidPattern = regexp.MustCompile(`^[0-9a-f-]{36}$`)
+
+func (n notes) read(uid string) (c capture.Config, err error) {
+	if !uidPattern.MatchString(uid) {
+		return c, fmt.Errorf("expected the UID of a pod, found %.40q", uid)
+	}
+	text, err := os.ReadFile(filepath.Join(string(n), uid))
+	if err == nil {
+		err = json.Unmarshal(text, &c)
+	}
+	return c, err
+}
+
+// sync makes the directory have the notes of exactly these pods.
+func (n notes) sync(pods map[string]capture.Config) error {
+	files, err := os.ReadDir(string(n))
+	errs := []error{err}
+	exists := map[string]bool{}
+	for _, file := range files {
+		exists[file.Name()] = true
+		if _, wanted := pods[file.Name()]; !wanted && uidPattern.MatchString(file.Name()) {
+			errs = append(errs, os.Remove(filepath.Join(string(n), file.Name())))
+		}
+	}
+	for uid, config := range pods {
+		if exists[uid] || !uidPattern.MatchString(uid) {
+			continue
+		}
+		text, err := json.Marshal(config)
+		if err == nil {
+			err = replaceFile(filepath.Join(string(n), uid), bytes.NewReader(text), 0o600)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// replaceFile writes a file so that no reader, and no crash of the node, ever finds a part of it.
+func replaceFile(path string, content io.Reader, mode os.FileMode) error {
+	temporary := filepath.Join(filepath.Dir(path), "."+PluginName+".tmp")
+	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(file, content)
+	if err := errors.Join(err, file.Chmod(mode), file.Sync(), file.Close()); err != nil {
+		return errors.Join(err, os.Remove(temporary))
+	}
+	return os.Rename(temporary, path)
+}

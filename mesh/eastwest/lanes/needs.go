@@ -1,0 +1,67 @@
+// Package lanes allots the ports on which a region's gateways accept connections to the services of
+// other networks. The region's leader stores them in Raft, so that every replica and every gateway
+// uses the same ones. needs.go and allot.go are pure functions, and runner.go applies them.
+package lanes
+
+import "github.com/federator/federator/catalog"
+
+// urgency decides which lanes are allotted when few are left.
+type urgency uint8
+
+const (
+	first   urgency = iota // without it, no endpoint of the set is reachable on that port
+	further                // an endpoint is in its slot
+	spare                  // no endpoint is in its slot yet
+)
+
+// need is a lane that a service should have.
+type need struct {
+	catalog.LaneTarget
+	urgency urgency
+}
+
+// needsOf returns the lanes for a service and its versions. The service may be nil. A target can
+// appear more than once.
+func needsOf(s *catalog.Service, t *catalog.Topology) (needs []need) {
+	if s == nil {
+		return nil
+	}
+	for _, b := range s.Backends {
+		if t.Remote(b.Region) && !b.Set.Headless {
+			needs = appendNeeds(needs, b.Set)
+		}
+	}
+	for _, version := range s.Versions {
+		needs = append(needs, needsOf(version, t)...)
+	}
+	return needs
+}
+
+// appendNeeds adds a lane for each TCP port and each slot up to the one after the highest in use. A
+// new endpoint takes a low slot, so its lane is usually open before the endpoint exists.
+func appendNeeds(needs []need, set *catalog.EndpointSet) []need {
+	var used [catalog.MaxSlots + 1]bool
+	lowest, highest := uint8(catalog.MaxSlots), uint8(0)
+	for i := range set.Endpoints {
+		if slot := set.Endpoints[i].Slot; slot >= 1 && slot <= catalog.MaxSlots {
+			used[slot] = true
+			lowest = min(lowest, slot)
+			highest = max(highest, slot)
+		}
+	}
+	for _, p := range set.Ports {
+		if p.Protocol != catalog.TCP {
+			continue
+		}
+		for slot := uint8(1); slot <= min(highest+1, catalog.MaxSlots); slot++ {
+			n := need{catalog.LaneTarget{SetKey: set.SetKey, Port: p.Number, Slot: slot}, further}
+			if !used[slot] {
+				n.urgency = spare
+			} else if slot == lowest {
+				n.urgency = first
+			}
+			needs = append(needs, n)
+		}
+	}
+	return needs
+}

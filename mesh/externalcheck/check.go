@@ -1,0 +1,71 @@
+// Package externalcheck reports the problems of ExternalServices to "federator check".
+package externalcheck
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/kinds/egress/external"
+)
+
+var (
+	codeExternalServiceRejected = problem.Declare("external-service-rejected", problem.Warning, "ExternalService is rejected",
+		"An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts). The finding gives the reason.")
+	codeExternalHostUnresolved = problem.Declare("external-host-unresolved", problem.Warning, "External host does not resolve",
+		"The replica cannot resolve a host of an [ExternalService](access.md#protocols) whose addresses the sidecars need.",
+		problem.HurtsAsWarning)
+)
+
+// Feature returns the feature of a directory.
+func Feature(d *external.Directory) feature.Feature {
+	return feature.Feature{Run: []func(context.Context) error{d.Run}, Snapshot: func() feature.Snapshot { return Snapshot{d} }}
+}
+
+// Source has the verdicts; see [external.Directory].
+type Source interface {
+	Statuses() []external.Status
+	Unresolved() []external.Unresolved
+}
+
+// Snapshot reads its source only when it is examined, because the status does not need it.
+type Snapshot struct{ Source Source }
+
+// Examine implements [feature.Snapshot].
+func (s Snapshot) Examine(*feature.Facts) []feature.Examination {
+	statuses := s.Source.Statuses()
+	e := feature.Examination{Name: "external services", Area: feature.Services, Skipped: len(statuses) == 0}
+	for _, status := range statuses {
+		if status.Acceptance.Reason == traffic.Accepted {
+			continue
+		}
+		action := "correct its file, and then run: federator apply -f FILE"
+		if o := status.Origin; o.Cluster != "" {
+			action = fmt.Sprintf("correct it in its cluster with: kubectl -n %s edit externalservice %s", o.Namespace, o.Name)
+		}
+		e.Problems = append(e.Problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     codeExternalServiceRejected,
+			Subject:  status.Origin.String(),
+			Affects:  feature.OfObject(status.Origin),
+			Expected: "the sidecars of its namespace apply it",
+			Found:    status.Acceptance.Message,
+			Action:   action,
+		})
+	}
+	for _, u := range s.Source.Unresolved() {
+		e.Problems = append(e.Problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     codeExternalHostUnresolved,
+			Subject:  fmt.Sprintf("host name %s of %s", u.Host, u.Service),
+			Affects:  feature.OfObject(u.Service),
+			Expected: "the replicas can resolve the name, so that sidecars know its addresses",
+			Found:    u.Err.Error(),
+			Action:   "correct the name or the replicas' DNS servers, or list the addresses in the field networks",
+			Since:    u.FailingSince,
+		})
+	}
+	return []feature.Examination{e}
+}

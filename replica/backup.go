@@ -1,0 +1,192 @@
+package replica
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/federation/ca/keystore"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/regionpb"
+	"github.com/federator/federator/peering/membership"
+	"github.com/federator/federator/peering/rpc"
+)
+
+// backupHead returns the first line of the file that "federator backup" writes: a [backupHeader] with the region's keys,
+// encrypted to the recovery key and to recipients, the age public keys from --recipient. If the keys cannot be included, that
+// is an error only if recipients were passed. Otherwise the header records the reason.
+func (r *Replica) backupHead(recipients []string) ([]byte, error) {
+	head := backupHeader{
+		Format: backupFormat, TrustDomain: r.info.TrustDomain, Authority: r.members.Authority(),
+		Region: r.info.Replica.Region, Network: r.info.Replica.Network,
+		TrustList: r.certs.AgreedTrust(), Lineage: r.verifier.SignedLineage(), Seeds: r.members.All(),
+	}
+	var err error
+	if len(recipients) == 0 && !r.keystore.HoldsCA() {
+		head.Keys, head.Recipients, err = r.keysFromVoter()
+	} else {
+		head.Keys, head.Recipients, err = r.sealKeys(recipients)
+	}
+	if err != nil && len(recipients) > 0 {
+		return nil, err
+	}
+	if err != nil {
+		head.WhyNoKeys = err.Error()
+	}
+	line, err := json.Marshal(head)
+	return append(line, '\n'), err
+}
+
+var errNoRecoveryRecipient = errors.New("this replica does not know the recovery key's recipient, " +
+	"because the authority region runs release 0.5 or earlier, or has not been reachable since its upgrade")
+
+// recoveryRecipient returns the public half of the recovery key, or "" if it is unknown. The authority region stores it
+// with the root CA, and the other regions read it from the signed rotation plan.
+func (r *Replica) recoveryRecipient() string {
+	root, _, _ := r.keystore.CA(keystore.SecretRoot)
+	return cmp.Or(root.Recovery, r.certs.Plan().Recovery)
+}
+
+// sealKeys encrypts the region's keys to the recovery key and to the extra recipients. It returns all recipients used.
+func (r *Replica) sealKeys(extra []string) (sealed []byte, recipients []string, err error) {
+	recipients = extra
+	if recovery := r.recoveryRecipient(); recovery != "" && !slices.Contains(extra, recovery) {
+		recipients = append([]string{recovery}, extra...)
+	}
+	if len(recipients) == 0 {
+		return nil, nil, errNoRecoveryRecipient
+	}
+	keys, err := r.keystore.Export()
+	if err != nil {
+		return nil, nil, err
+	}
+	sealed, err = keys.Seal(recipients)
+	return sealed, recipients, err
+}
+
+// keysFromVoter asks a Raft voter to run sealKeys. A standby (non-voter) must do so, because it does not hold the region's CA.
+func (r *Replica) keysFromVoter() (sealed []byte, recipients []string, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	answer, err := membership.Ask(ctx, r.peers, r.members.Siblings(), 2*time.Second,
+		func(ctx context.Context, c *grpc.ClientConn) (*regionpb.SealKeysResponse, error) {
+			return regionpb.NewRecoveryClient(c).SealKeys(ctx, &regionpb.SealKeysRequest{})
+		})
+	if err != nil {
+		return nil, nil, fmt.Errorf("this replica is a standby, and no voter has sent the region's keys: %w", err)
+	}
+	return answer.GetSealedKeys(), []string{answer.GetRecoveryRecipient()}, nil
+}
+
+// recoveryServer serves the public recovery key, and the encrypted keys for a backup that a standby writes.
+type recoveryServer struct {
+	regionpb.UnimplementedRecoveryServer
+	r *Replica
+}
+
+func (s *recoveryServer) feature() feature.Feature {
+	return feature.Feature{Register: func(r grpc.ServiceRegistrar) { regionpb.RegisterRecoveryServer(r, s) }}
+}
+
+// GetRecipient returns the public half of the recovery key.
+func (s *recoveryServer) GetRecipient(context.Context, *regionpb.GetRecipientRequest) (*regionpb.GetRecipientResponse, error) {
+	recipient := s.r.recoveryRecipient()
+	if recipient == "" {
+		return nil, status.Errorf(codes.FailedPrecondition, "%v; pass --key-file with the recovery key instead", errNoRecoveryRecipient)
+	}
+	return &regionpb.GetRecipientResponse{RecoveryRecipient: recipient}, nil
+}
+
+// SealKeys encrypts the region's keys to the recovery key. The caller cannot name a recipient, so it cannot read them.
+func (s *recoveryServer) SealKeys(ctx context.Context, _ *regionpb.SealKeysRequest) (*regionpb.SealKeysResponse, error) {
+	if caller, _ := rpc.PeerID(ctx); !s.r.region.Registered(caller.Name) {
+		return nil, s.r.region.NotRegistered(caller.Name)
+	}
+	sealed, recipients, err := s.r.sealKeys(nil)
+	if err != nil {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
+	return &regionpb.SealKeysResponse{SealedKeys: sealed, RecoveryRecipient: recipients[0]}, nil
+}
+
+// VerifyBackup reads a whole backup, and returns an error if it cannot be restored on a new machine. It changes nothing.
+// With the private key of a recipient it also decrypts and checks the region's keys. The recipients are unknown for a
+// backup of release 0.5 or earlier.
+func VerifyBackup(backup io.Reader, key string) (m state.Manifest, recipients []string, err error) {
+	archive := bufio.NewReaderSize(backup, 64<<10)
+	head, err := readBackupHeader(archive)
+	if err != nil {
+		return m, nil, err
+	}
+	if m, _, err = state.ReadBackup(archive); err != nil {
+		return m, nil, err
+	}
+	if m.Region != head.Region || m.TrustDomain != head.TrustDomain {
+		return m, nil, fmt.Errorf("the backup is damaged: its header names region %s of %s, and its state region %s of %s",
+			head.Region, head.TrustDomain, m.Region, m.TrustDomain)
+	}
+	if _, err := identity.ReadList(head.TrustList); err != nil {
+		return m, nil, fmt.Errorf("the backup is damaged: %w", err)
+	}
+	if len(head.Lineage) > 0 {
+		if _, err := identity.ReadLineage(head.Lineage); err != nil {
+			return m, nil, fmt.Errorf("the backup is damaged: %w", err)
+		}
+	}
+	switch {
+	case len(head.Keys) == 0:
+		err = errNoKeys
+	case key != "":
+		_, _, err = head.openKeys(key)
+	}
+	return m, head.Recipients, err
+}
+
+var errNoKeys = errors.New("the backup holds no keys, so it can only be restored into a data directory that kept its replica.json and identity; " +
+	"release 0.5 and earlier included the keys only with --recipient")
+
+// openKeys decrypts the keys of a backup with the private key of a recipient.
+func (h *backupHeader) openKeys(secret string) (keys keystore.Backup, ca *identity.Intermediate, err error) {
+	key, err := identity.ParseSealKey(secret)
+	if err != nil {
+		return keys, nil, fmt.Errorf("the key of the backup: %w", err)
+	}
+	keys, err = keystore.OpenBackup(h.Keys, key)
+	if errors.Is(err, identity.ErrNotRecipient) {
+		return keys, nil, fmt.Errorf("the keys of the backup are %w, whose recipient is %s; pass the recovery key, or the key of a --recipient of the backup",
+			identity.ErrNotRecipient, key.Recipient())
+	}
+	if err != nil {
+		return keys, nil, fmt.Errorf("the keys of the backup: %w", err)
+	}
+	ca, err = identity.OpenIntermediate(keys.Intermediate.Certificate, keys.Intermediate.Root, keys.Intermediate.Key)
+	return keys, ca, err
+}
+
+// onlyCluster returns the cluster of the backup's replicas, if they all had the same one.
+func (h *backupHeader) onlyCluster() (string, error) {
+	var clusters []string
+	for _, r := range h.Seeds {
+		if r.Region == h.Region && !slices.Contains(clusters, r.Cluster) {
+			clusters = append(clusters, r.Cluster)
+		}
+	}
+	if len(clusters) != 1 {
+		slices.Sort(clusters)
+		return "", fmt.Errorf("pass --cluster with the cluster of this replica; region %s had replicas in: %s", h.Region, strings.Join(clusters, ", "))
+	}
+	return clusters[0], nil
+}

@@ -1,0 +1,117 @@
+package diagnose
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
+)
+
+var (
+	codeImportsUnanswered = problem.Declare("imports-unanswered", problem.Warning, "API server does not respond",
+		"The API server has not responded for 10 s. Existing [imports](../kube/DESIGN.md#the-import-writer) stay unchanged.")
+	codeImportsRefused = problem.Declare("imports-refused", problem.Error, "Replica may not write imports",
+		"A replica may not become the writer of the imports, because a role or binding is missing.")
+	codeImportsUnwritten = problem.Declare("imports-unwritten", problem.Warning, "Imports are not written",
+		"No replica holds the writer's Lease, or the ServiceImport CRD is not installed.")
+	codeImportsBehind = problem.Declare("imports-behind", problem.Warning, "Imports are out of date",
+		"For a minute, the writer has skipped imports that were written from [newer data than it "+
+			"has](../kube/DESIGN.md#the-import-writer).")
+	codeImportsForeign = problem.Declare("imports-foreign", problem.Warning, "Name of an import is taken",
+		"An object that federator did not create has a name that an import needs.")
+	codeImportsContested = problem.Declare("imports-contested", problem.Warning, "Imports are being reverted",
+		"Something, such as an admission webhook, keeps [reverting](../kube/DESIGN.md#the-import-writer) an object of an import or "+
+			"the conditions of an export.")
+)
+
+// Imports is the state of the ServiceImports in this replica's Kubernetes cluster. One replica, the writer, maintains them.
+type Imports struct {
+	Writer             bool      // whether this replica is the writer
+	Holder             string    // the replica that holds the writer's Lease, if any
+	Unanswered         time.Time // since when the API server has not responded; zero while it responds
+	Refused, Unknown   string    // the API server's errors, if it denies access to the Lease or lacks a resource type
+	Imports, Behind    int       // the number of imports, and of those written from newer data than this replica has
+	BehindSince        time.Time
+	Foreign, Contested []string // objects that federator did not create, and objects that another controller keeps reverting
+}
+
+const (
+	// unansweredAfter is how long the API server may be unreachable, and unwrittenAfter how long there
+	// may be no writer, before check reports it. Both allow for a restart.
+	unansweredAfter = 10 * time.Second
+	unwrittenAfter  = 30 * time.Second
+	// behindAfter is how long the writer's data may be older than the existing imports.
+	behindAfter = time.Minute
+)
+
+func (i *Imports) toProto() *pb.ImportsStatus {
+	if i == nil {
+		return nil
+	}
+	return &pb.ImportsStatus{
+		Writer: i.Writer, Holder: i.Holder, UnansweredSince: feature.Timestamp(i.Unanswered), Refused: i.Refused,
+		Imports: uint32(i.Imports), Behind: uint32(i.Behind), Foreign: brief.Most(i.Foreign, maxPerCode), Contested: brief.Most(i.Contested, maxPerCode),
+	}
+}
+
+func (v *View) checkImports() []feature.Problem {
+	imports := v.Imports
+	if imports == nil {
+		return nil
+	}
+	var out []feature.Problem
+	subject := "imports of cluster " + v.Self.Cluster
+	switch {
+	case !imports.Unanswered.IsZero():
+		if v.Now.Sub(imports.Unanswered) > unansweredAfter {
+			out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnanswered, Subject: subject,
+				Expected: "the API server responds",
+				Found:    "it does not respond to this replica; existing imports stay unchanged, and kube-proxy keeps using them",
+				Action:   "fix the connection to the Kubernetes API server; all imports are reconciled when it is back",
+				Since:    imports.Unanswered})
+		}
+	case imports.Refused != "":
+		out = append(out, feature.Problem{Severity: severe, Code: codeImportsRefused, Subject: subject,
+			Expected: "replicas may read and acquire the import writer's Lease", Found: imports.Refused,
+			Action: "apply the manifests of this release, which include the roles and bindings: federator install --context CLUSTER"})
+	case imports.Unknown != "":
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject,
+			Expected: "the API server serves the resource types that imports use", Found: imports.Unknown,
+			Action: "install the CustomResourceDefinitions of the Multi-Cluster Services API; until then no service is imported"})
+	case imports.Holder == "" && !imports.Writer && v.Now.Sub(v.Started) > unwrittenAfter:
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject,
+			Expected: "one replica writes the imports", Found: "no replica holds the Lease federator-imports",
+			Action: "a replica normally acquires the Lease within 15 seconds; if none does, look for halted or removed replicas among the other problems, and read the logs of the cluster's replicas"})
+	}
+	if !imports.BehindSince.IsZero() && v.Now.Sub(imports.BehindSince) > behindAfter {
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsBehind, Subject: subject,
+			Expected: "the writer's data is at least as new as the existing imports",
+			Found: fmt.Sprintf("%d services are not updated, because another replica wrote their imports from newer data",
+				imports.Behind),
+			Action: "look for other problems of this replica, such as stream-stale or no-leader; if there are none, " +
+				"restart it so that another replica becomes the writer",
+			Since: imports.BehindSince})
+	}
+	for _, object := range imports.Foreign {
+		out = append(out, feature.Problem{Severity: warning, Code: codeImportsForeign, Subject: object,
+			Expected: "the name is free, or federator manages the object",
+			Found:    "an object that federator did not create has this name, and federator does not change it",
+			Action:   "delete or rename the object; the import then completes automatically"})
+	}
+	for _, object := range imports.Contested {
+		p := feature.Problem{Severity: warning, Code: codeImportsContested, Subject: object,
+			Expected: "the object stays as this replica writes it",
+			Found:    "another controller or a webhook keeps reverting it, so federator writes it less often",
+			Action:   "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields, and check the admission webhooks; configure them to ignore objects with the label federator.dev/import"}
+		if strings.HasPrefix(object, "ServiceExport ") {
+			p.Expected, p.Found = "the conditions stay as this replica writes them", "another controller keeps overwriting them, so federator writes them less often"
+			p.Action = "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields; run only one controller of the Multi-Cluster Services API for this export"
+		}
+		out = append(out, p)
+	}
+	return out
+}

@@ -1,0 +1,59 @@
+package diagnose
+
+import (
+	"fmt"
+
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/federation/limits"
+	"github.com/federator/federator/internal/problem"
+)
+
+var (
+	codeLimitNear = problem.Declare("limit-near", problem.Warning, "Supported limit is nearly reached",
+		"The federation has more than 90 % of a [supported limit](performance.md#limits).")
+	codeLimitReached = problem.Declare("limit-reached", problem.Warning, "Supported limit is reached",
+		"The federation has reached a [supported limit](performance.md#limits). Existing data keeps working, and further growth is "+
+			"refused.")
+	codeSizeUntested = problem.Declare("size-untested", problem.Warning, "Federation is larger than any that was tested",
+		"The federation exceeds [the largest size that has run](performance.md#limits) as a whole. Nothing is refused.")
+)
+
+// checkLimits reports each supported limit, such as the number of services, that is reached or nearly reached.
+func (v *View) checkLimits() []feature.Problem {
+	var out []feature.Problem
+	for _, use := range v.Usage.Uses() {
+		if !use.Near() {
+			continue
+		}
+		p := feature.Problem{Severity: warning, Code: codeLimitNear, Subject: use.Resource + " of the " + use.Scope,
+			Expected: "at most " + use.Limit.String(),
+			Found:    use.Amount() + "; more will be refused at the limit", Action: "see what is in use: federator status; " + use.Remedy}
+		if use.Reached() {
+			p.Code, p.Found = codeLimitReached, use.Amount()+"; existing ones keep working, and more are refused"
+		}
+		out = append(out, p)
+	}
+	return append(out, v.checkTestedSize()...)
+}
+
+// checkTestedSize reports a federation that is larger than the largest one that has run with capacities, load reports and a drill.
+func (v *View) checkTestedSize() []feature.Problem {
+	capacities := 0
+	for _, s := range v.Services {
+		if policy, _ := v.Conditions.Policy(s.Name); policy.Capacity != nil {
+			capacities += len(s.Backends)
+		}
+	}
+	if v.Usage.Regions <= limits.TestedRegions && capacities <= limits.TestedCapacities {
+		return nil
+	}
+	const size = "%d regions, and %d services with a capacity, counted once for each cluster"
+	return []feature.Problem{{
+		Severity: warning,
+		Code:     codeSizeUntested,
+		Subject:  "size of the federation",
+		Expected: "at most the tested size of " + fmt.Sprintf(size, limits.TestedRegions, limits.TestedCapacities),
+		Found:    fmt.Sprintf(size, v.Usage.Regions, capacities),
+		Action:   "watch the CPU of the replicas, and test a failover at this size with a drill",
+	}}
+}

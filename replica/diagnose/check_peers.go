@@ -1,0 +1,281 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/federation/gossip"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
+)
+
+var (
+	codeReplicaDead = problem.Declare("replica-dead", problem.Warning, "Replica is down",
+		"[A replica died](operations.md#a-replica-died).",
+		problem.Timeout, problem.OfPlace)
+	codeClockSkew = problem.Declare("clock-skew", problem.Error|problem.Warning, "Clocks differ",
+		"[Clocks are wrong](operations.md#clocks-are-wrong).",
+		problem.Timeout)
+	codeProtocolRange = problem.Declare("protocol-range", problem.Error, "Replica does not support the region's protocol",
+		"A replica does not support the protocol that its region uses.")
+	codeProtocolOld = problem.Declare("protocol-old", problem.Info, "Region uses an older protocol",
+		"An [upgrade](operations.md#upgrading) is not finished, so the region still uses an older protocol.")
+	codeMixedBuilds = problem.Declare("mixed-builds", problem.Info, "Replicas run different releases",
+		"An [upgrade](operations.md#upgrading) is not finished, so replicas run different builds.")
+	codeIsolated = problem.Declare("isolated", problem.Error, "No other region is reachable",
+		"[No other region answers](operations.md#this-region-is-isolated).",
+		problem.Timeout, problem.LostRegion)
+	codeRegionSilent = problem.Declare("region-silent", problem.Warning, "Region does not answer",
+		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), and its endpoints are being probed.",
+		problem.Timeout, problem.LostRegion)
+	codeRegionControlPlaneLost = problem.Declare("region-control-plane-lost", problem.Error, "Region's replicas are unreachable",
+		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), but its endpoints do.",
+		problem.Timeout, problem.LostRegion)
+	codeRegionOut = problem.Declare("region-out", problem.Error, "Region is down",
+		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), and neither do its endpoints.",
+		problem.Timeout, problem.LostRegion)
+	codeRegionUnknown = problem.Declare("region-unknown", problem.Warning, "No data has arrived from a region",
+		"[A region's data is missing](operations.md#data-of-a-region-is-stale).")
+	codeStreamStale = problem.Declare("stream-stale", problem.Warning, "Region's data is stale",
+		"[A region's data is stale](operations.md#data-of-a-region-is-stale).",
+		problem.Timeout, problem.OfPlace)
+	codeStreamLag = problem.Declare("stream-lag", problem.Warning, "Replication from a region lags",
+		"Many [changes of a region](operations.md#data-of-a-region-is-stale) have not arrived yet.",
+		problem.Timeout)
+)
+
+// checkReach reports the unreachable regions. If all other regions are unreachable, it reports this region as isolated instead.
+func (v *View) checkReach() []feature.Problem {
+	if v.Conditions.Isolated {
+		return []feature.Problem{v.isolatedProblem()}
+	}
+	unreachable := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() || r.Reach == catalog.Reachable })
+	if len(unreachable) >= minSplit { // so many regions are reported together, as one network partition
+		return []feature.Problem{v.splitProblem(unreachable)}
+	}
+	var out []feature.Problem
+	for _, r := range unreachable {
+		p := feature.Problem{Severity: severe, Code: reachCodes[r.Reach], Subject: "region " + r.Name,
+			Expected: "its replicas answer heartbeats", Found: v.note(r), Since: r.Since}
+		p.Affects = feature.OfRegion(r.Name)
+		p.Action = "check whether its replicas are running and their gossip ports are reachable over UDP; see when they last answered: federator members"
+		if r.hasNoData() {
+			p.Action = startNewRegion + p.Action
+		}
+		switch r.Reach {
+		case catalog.Silent:
+			p.Severity = warning
+		case catalog.ControlPlaneLost:
+			p.Found += v.failingProbes(r.Name)
+		case catalog.Out:
+			p.Action += ". Only if the region is permanently lost, run "
+			if r.Authority { // the authority region cannot be removed
+				p.Action += "federator ca takeover --key-file RECOVERY-KEY, and then "
+			}
+			p.Action += "federator region remove " + r.Name
+		}
+		if v.awaitsStream(r) {
+			p.Expected = "heartbeats and a replication stream"
+			p.Action = awaitedStreamAction
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// startNewRegion precedes the advice for a region without data. A region is a member before its first replica has started.
+const startNewRegion = "if that region has just joined, start its agent; otherwise "
+
+func (r *RegionView) hasNoData() bool { return r.Version == (catalog.Version{}) }
+
+func (v *View) isolatedProblem() feature.Problem {
+	p := feature.Problem{
+		Severity: severe,
+		Code:     codeIsolated,
+		Subject:  v.regionSubject(),
+		Affects:  feature.OfRegion(v.Self.Region),
+		Expected: "an answer from at least one other region",
+		Found:    "all other regions are unreachable, so the fault is probably here; their last known state is served, marked stale",
+		Action:   "check the network from this region to the others: UDP to their gossip ports, and TCP to their peer ports",
+		Since:    v.isolatedSince(),
+	}
+	others := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() })
+	switch {
+	case slices.ContainsFunc(v.Regions, v.awaitsStream):
+		p.Action = awaitedStreamAction
+	case len(others) == 1 && others[0].hasNoData():
+		p.Found = fmt.Sprintf("the only other region, %s, is unreachable, and no data has arrived from it", others[0].Name)
+		p.Action = startNewRegion + p.Action
+	}
+	return p
+}
+
+const awaitedStreamAction = "heartbeats pass, so the gossip ports are open; if this lasts more than a few seconds, check TCP to the peer ports, " +
+	"and whether the path loses packets or drops large ones (MTU)"
+
+// awaitsStream reports whether the replicas of an unreachable region answer heartbeats again, and only its stream is missing.
+func (v *View) awaitsStream(r *RegionView) bool {
+	streamIsFresh := r.Link != nil && v.Now.Sub(r.Link.LastEvent) < freshFor
+	if r.Reach == catalog.Reachable || streamIsFresh {
+		return false
+	}
+	return slices.ContainsFunc(v.Members, func(m MemberView) bool {
+		return m.Replica.Region == r.Name && m.LastEvidence.After(r.Since) && v.Now.Sub(m.LastEvidence) < 2*time.Second
+	})
+}
+
+func (v *View) isolatedSince() (since time.Time) {
+	for _, r := range v.Regions {
+		if !r.Own && r.Since.After(since) {
+			since = r.Since
+		}
+	}
+	return since
+}
+
+// maxStreamLag is the lag of a stream, in changes, at which check reports it.
+const maxStreamLag = 100
+
+// checkStreams reports reachable regions whose data is not fresh.
+func (v *View) checkStreams() []feature.Problem {
+	var out []feature.Problem
+	for _, r := range v.Regions {
+		if r.Own || r.removed() || r.Reach != catalog.Reachable || v.Conditions.Isolated {
+			continue
+		}
+		p := feature.Problem{Severity: warning, Code: codeStreamStale, Subject: "region " + r.Name,
+			Expected: "an update from its replication stream within " + freshFor.String()}
+		p.Affects = feature.OfRegion(r.Name)
+		p.Action = "check that its peer ports are reachable over TCP, and read the logs in both regions"
+		if r.Link != nil {
+			p.Found, p.Since = r.Link.Error, r.Link.LastEvent
+		}
+		switch {
+		case r.hasNoData():
+			p.Action = startNewRegion + p.Action
+			p.Code, p.Found = codeRegionUnknown, strings.TrimSuffix("no data has arrived from this region: "+p.Found, ": ")
+		case v.freshness(r) != "fresh":
+			p.Found = strings.TrimPrefix(v.note(r)+": "+p.Found, ": ")
+		case r.Link != nil && r.Link.Lag() >= maxStreamLag:
+			p.Code, p.Found, p.Since = codeStreamLag, fmt.Sprintf("%d changes have not arrived yet", r.Link.Lag()), time.Time{}
+			p.Action = "wait; if the lag grows, check the bandwidth between the regions"
+		default:
+			continue
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// checkRemoteReplicas reports dead replicas of other regions that are otherwise reachable.
+func (v *View) checkRemoteReplicas() []feature.Problem {
+	var out []feature.Problem
+	for _, m := range v.Members {
+		r := v.region(m.Replica.Region)
+		regionReachable := r != nil && r.Reach == catalog.Reachable && !v.Conditions.Isolated
+		if m.Replica.Region == v.Self.Region || m.Liveness != "dead" || !regionReachable {
+			continue
+		}
+		path := "UDP at " + m.GossipAddress
+		if gossip.TCPOnly(m.GossipAddress) || gossip.TCPOnly(v.Self.GossipAddress) {
+			path = "TCP at " + m.PeerAddress
+		}
+		out = append(out, feature.Problem{Severity: warning, Code: codeReplicaDead,
+			Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, Expected: "the replica answers heartbeats",
+			Found:  "no answer, although other replicas of its region answer",
+			Action: "check whether it is running and reachable over " + path, Since: m.LastEvidence, Affects: feature.OfRegion(r.Name)})
+	}
+	return out
+}
+
+// toleratedSkew is the largest clock skew that check does not report.
+const toleratedSkew = time.Second
+
+func (v *View) checkClocks() []feature.Problem {
+	var out []feature.Problem
+	peers := 0
+	for _, m := range v.Members {
+		if m.Self || m.LastEvidence.IsZero() {
+			continue
+		}
+		peers++
+		if m.Skew.Abs() <= toleratedSkew {
+			continue
+		}
+		p := feature.Problem{Severity: warning, Code: codeClockSkew, Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name,
+			Affects:  feature.OfRegion(m.Replica.Region),
+			Expected: "clocks within " + toleratedSkew.String(), Found: describeSkew(m.Skew), Action: "synchronize its clock and the clock of this replica with NTP"}
+		if m.Skew.Abs() > state.MaxClockSkew {
+			p.Severity = severe
+			p.Expected = fmt.Sprintf("clocks within %s; above %s, joins and TLS connections can fail", toleratedSkew, state.MaxClockSkew)
+		}
+		out = append(out, p)
+	}
+	if len(out) > 1 && 2*len(out) > peers { // most clocks differ from this one, so this one is probably wrong
+		for i := range out {
+			out[i].Action = fmt.Sprintf("set the clock of this replica (%s) with NTP: it differs from most other replicas", v.Self.Name)
+		}
+	}
+	return out
+}
+
+func describeSkew(skew time.Duration) string {
+	if skew < 0 {
+		return brief.About(-skew).String() + " behind this replica's clock"
+	}
+	return brief.About(skew).String() + " ahead of this replica's clock"
+}
+
+// checkBuilds reports replicas whose protocol versions do not fit their region, and mixed versions.
+func (v *View) checkBuilds() []feature.Problem {
+	var out []feature.Problem
+	builds := map[string][]string{}
+	for _, m := range v.Members {
+		name := m.Replica.Region + "/" + m.Replica.Name
+		if m.Build != "" {
+			builds[m.Build] = append(builds[m.Build], name)
+		}
+		if m.Replica.Region != v.Self.Region {
+			continue
+		}
+		if m.MinProtocol > v.About.Protocol || m.MaxProtocol < v.About.Protocol {
+			out = append(out, feature.Problem{Severity: severe, Code: codeProtocolRange, Subject: "replica " + m.Replica.Name,
+				Affects:  feature.OfRegion(v.Self.Region),
+				Expected: fmt.Sprintf("it supports protocol %d, which the region uses", v.About.Protocol),
+				Found:    fmt.Sprintf("it supports protocols %d to %d", m.MinProtocol, m.MaxProtocol),
+				Action:   "run a release on that replica that supports the protocol"})
+		} else if m.MaxProtocol < state.Protocol {
+			out = append(out, feature.Problem{Severity: info, Code: codeProtocolOld, Subject: "replica " + m.Replica.Name,
+				Expected: fmt.Sprintf("protocol %d", state.Protocol),
+				Found:    fmt.Sprintf("it supports only protocols up to %d, so the region cannot use newer features", m.MaxProtocol),
+				Action:   "upgrade it to finish the upgrade of the region"})
+		}
+	}
+	return append(out, mixedBuilds(builds)...)
+}
+
+// mixedBuilds lists which versions run where. Mixed versions are normal during an upgrade.
+func mixedBuilds(builds map[string][]string) []feature.Problem {
+	if len(builds) < 2 {
+		return nil
+	}
+	var parts []string
+	for build, names := range builds {
+		slices.Sort(names)
+		parts = append(parts, fmt.Sprintf("%s on %s", build, strings.Join(brief.Most(names, 3), ", ")))
+	}
+	slices.Sort(parts)
+	return []feature.Problem{{Severity: info, Code: codeMixedBuilds, Subject: "the federation", Expected: "one version, except during an upgrade",
+		Found: strings.Join(parts, "; "), Action: "finish the upgrade"}}
+}
+
+var reachCodes = map[catalog.Reach]problem.Code{
+	catalog.Silent:           codeRegionSilent,
+	catalog.ControlPlaneLost: codeRegionControlPlaneLost,
+	catalog.Out:              codeRegionOut,
+}

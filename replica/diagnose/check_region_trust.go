@@ -1,0 +1,87 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
+)
+
+var (
+	codeTrustWider = problem.Declare("trust-wider", problem.Warning, "Region trust can be bypassed",
+		"The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed through a region that trusts "+
+			"more regions.")
+	codeTrustRemoved = problem.Declare("trust-removed", problem.Warning, "A removed region is still trusted",
+		"The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed by reusing the name of a removed "+
+			"region.")
+	codeObjectUnsigned = problem.Declare("object-unsigned", problem.Warning, "Object is not signed",
+		"A region replicates an object that the writing region has not [signed](security.md#signed-objects).")
+)
+
+// maxNamed is how many regions or objects a message names.
+const maxNamed = 10
+
+func describeTrust(t catalog.RegionTrust) string {
+	if t.All {
+		return "all regions"
+	}
+	return cmp.Or(brief.List(t.Regions, maxNamed), "no other region")
+}
+
+// checkRegionTrust reports ways to bypass this region's list of trusted regions: through a trusted
+// region that trusts more, through the authority region, which holds the root, or by creating a region
+// with a removed name that is still on the list.
+func (v *View) checkRegionTrust() (out []feature.Problem) {
+	trustedHere, known := v.RegionTrust[v.Self.Region]
+	if !known || trustedHere.All {
+		return nil
+	}
+	authority := ""
+	for _, r := range v.Regions {
+		if r.Authority {
+			authority = r.Name
+		}
+	}
+	reliedOn := func(region string) bool {
+		return region == v.Self.Region || region == authority || trustedHere.Has(region)
+	}
+	for _, region := range v.KnownRegions {
+		trustedOnlyThere := slices.DeleteFunc(slices.Clone(v.KnownRegions), reliedOn)
+		trustedOnlyThere = slices.DeleteFunc(trustedOnlyThere, func(other string) bool { return !v.RegionTrust[region].Has(other) })
+		if reliedOn(region) && len(trustedOnlyThere) > 0 {
+			out = append(out, feature.Problem{Severity: warning, Code: codeTrustWider, Subject: "region " + region,
+				Affects:  feature.OfRegion(region),
+				Expected: "it trusts only regions that " + v.Self.Region + " also trusts",
+				Found:    "it trusts " + brief.List(trustedOnlyThere, maxNamed) + ", from where replicas can be added to it",
+				Action:   "set a shorter list in region " + region + ": federator region trust set REGION..."})
+		}
+	}
+	removed := slices.DeleteFunc(slices.Clone(trustedHere.Regions), func(region string) bool { return slices.Contains(v.KnownRegions, region) })
+	if len(removed) > 0 {
+		out = append(out, feature.Problem{Severity: warning, Code: codeTrustRemoved, Subject: "region " + v.Self.Region,
+			Affects:  feature.OfRegion(v.Self.Region),
+			Expected: "the list of trusted regions contains only members",
+			Found:    "it would trust any new region that joins as " + brief.List(removed, maxNamed),
+			Action:   "in this region, set the list without the removed regions: federator region trust set REGION..."})
+	}
+	return out
+}
+
+// checkSignatures reports regions that replicate objects without a valid signature of the region that wrote them.
+func (v *View) checkSignatures() (out []feature.Problem) {
+	unsignedByHolder := map[string][]string{}
+	for _, c := range v.UnsignedCopies {
+		unsignedByHolder[c.Holder] = append(unsignedByHolder[c.Holder], c.ObjectKey.String()+" of "+c.Version.Region)
+	}
+	for holder, names := range unsignedByHolder {
+		out = append(out, feature.Problem{Severity: warning, Code: codeObjectUnsigned, Subject: "region " + holder,
+			Affects:  feature.OfRegion(holder),
+			Expected: "it replicates only objects that their regions have signed",
+			Found:    "these objects are not signed, and are ignored here: " + brief.List(names, maxNamed),
+			Action:   "run the check again: a signature arrives about a second after its write, and old copies disappear after a restore or a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})
+	}
+	return out
+}

@@ -1,0 +1,136 @@
+package diagnose
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
+)
+
+func failedReports() []Report {
+	return []Report{
+		{Replica: "us-west-1", Err: status.Error(codes.Unimplemented, "unknown method Check")},
+		{Replica: "us-west-2", Err: status.Error(codes.Unavailable, "connection refused")},
+	}
+}
+
+// A replica that sends no report is a problem itself: a warning if it is unreachable (us-west-2), and only information if its
+// release lacks the call (us-west-1).
+func TestExamineReportsUncheckedReplicas(t *testing.T) {
+	result := healthyView().Examine(failedReports()).Check
+	want := []finding{
+		{Severity: "warning", Code: "replica-unchecked", Subject: "replica us-west-2"},
+		{Severity: "info", Code: "replica-unchecked", Subject: "replica us-west-1"},
+	}
+	if diff := cmp.Diff(want, findingsOf(result)); diff != "" {
+		t.Errorf("problems (-want +got):\n%s", diff)
+	}
+	for i, cause := range []string{"connection refused", "0.2 or earlier"} {
+		if p := result.GetProblems()[i]; !strings.Contains(p.GetFound(), cause) || !slices.Contains(result.GetChecked(), p.GetCheck()) {
+			t.Errorf("expected %q under a listed examination, found %v", cause, p)
+		}
+	}
+}
+
+// All three replicas see two conflicts, and two replicas cannot sign for pods. Each problem is listed once, and names its replicas
+// unless all have it.
+func TestExamineMergesDuplicateProblems(t *testing.T) {
+	region := []*View{healthyView(), healthyViewOn("us-west-1"), healthyViewOn("us-west-2")}
+	for i, v := range region {
+		s := serviceOf("checkout", catalog.Healthy)
+		s.Conflicts = []catalog.Conflict{{Message: "ports differ"}, {Message: "types differ"}}
+		v.Services = []*catalog.Service{s}
+		if i > 0 {
+			v.certificates().PodSigningError = errors.New("forbidden")
+			v.Self.Cluster = "kube" // the problem's subject names the cluster, so it is the same on both replicas
+		}
+	}
+	type listed struct {
+		Code     string
+		Replicas []string
+	}
+	want := []listed{
+		{Code: "pods-unsigned", Replicas: []string{"us-west-1", "us-west-2"}},
+		{Code: "service-conflict"},
+		{Code: "service-conflict"},
+	}
+	for _, result := range checkOnEach(t, region...) {
+		var got []listed
+		for _, p := range result.GetProblems() {
+			got = append(got, listed{Code: p.GetCode(), Replicas: p.GetReplicas()})
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("problems (-want +got):\n%s", diff)
+		}
+	}
+}
+
+// Each client causes an error and a notice with very long texts. Together they exceed MaxReport.
+func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
+	v := healthyView()
+	long := strings.Repeat("é", 1<<20)
+	v.xds().XDS = &pb.XDSServer{}
+	for i := range maxPerCode {
+		v.xds().XDS.Clients = append(v.xds().XDS.Clients, &pb.XDSClient{
+			Id:            fmt.Sprint(i, long),
+			Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: long[:1<<14], Unknown: []string{long[:1<<14]}}},
+		})
+	}
+
+	// The replica us-west-1 receives these problems in the report of another replica.
+	result := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, v)}).Check
+	problems := result.GetProblems()
+	if got := problems[0].GetCode(); got != "xds-refused" {
+		t.Errorf("the first problem: got %q, want xds-refused", got)
+	}
+	note := slices.IndexFunc(problems, func(p *pb.Problem) bool { return p.GetCode() == "replica-unchecked" })
+	if note < 0 || !strings.Contains(problems[note].GetFound(), "did not fit") {
+		t.Errorf("expected a note that problems were left out, found %.300s", fmt.Sprint(findingsOf(result)))
+	}
+}
+
+// Check must not claim to have examined what does not exist, such as the clocks of peers when the replica is alone.
+func TestCheckedListsOnlyExaminationsThatRan(t *testing.T) {
+	listed := func(r *pb.CheckResponse, pattern string) (names []string) {
+		return slices.DeleteFunc(slices.Clone(r.GetChecked()), func(name string) bool { return !strings.Contains(name, pattern) })
+	}
+	alone := healthyView()
+	alone.Members = []MemberView{*alone.member("us-west-0")}
+	alone.Regions = []*RegionView{alone.region("us-west")}
+	for _, pattern := range []string{
+		"Kubernetes",
+		"pods",
+		"xDS and",
+		"clocks",
+		"UDP",
+		"other regions",
+		"other replicas",
+		"streams",
+		"reachability",
+	} {
+		if got := listed(alone.Examine(nil).Check, pattern); len(got) > 0 {
+			t.Errorf("a single replica without Kubernetes and xDS lists %q", got)
+		}
+	}
+
+	// Only us-west-1 has Kubernetes and xDS. us-west-0 lists these examinations too, with the name of that replica.
+	const checksImports = "imports of the Kubernetes cluster"
+	inPod := healthyViewOn("us-west-1")
+	inPod.Imports = &Imports{Writer: true}
+	inPod.xds().XDS = &pb.XDSServer{Address: "10.0.0.1:7444"}
+	results := checkOnEach(t, healthyView(), inPod)
+	for i, want := range []string{checksImports + " (on replica us-west-1)", checksImports} {
+		if !slices.Contains(results[i].GetChecked(), want) || len(listed(results[i], "xDS and")) != 1 ||
+			len(listed(results[i], "clocks")) != 1 {
+			t.Errorf("expected %q, xDS and clocks, found %q", want, results[i].GetChecked())
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package diagnose
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/maintenance"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/federation/lostwrites"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
+)
+
+var (
+	codeWriteRefused = problem.Declare("write-refused", problem.Error, "Another region's write was rejected",
+		"This region rejects an object from another region, usually because [clocks are wrong](operations.md#clocks-are-wrong).")
+	codeWriteAfterDeletion = problem.Declare("write-after-deletion", problem.Warning, "A deleted operator has written an object",
+		"An operator wrote an object in a region that did not know of the operator's deletion, such as one [from a copy]"+
+			"(operations.md#a-data-directory-from-a-copy). The report ends after a day, unless the object is an operator.")
+	codeWriteAhead = problem.Declare("write-ahead", problem.Warning, "An end is dated by a wrong clock",
+		"An evacuation or a maintenance was written under [a clock that was ahead](operations.md#clocks-are-wrong), and may end late.")
+)
+
+// warnOfLostWritesFor is how long a lost write is reported as a warning. After that it is only information.
+const warnOfLostWritesFor = 24 * time.Hour
+
+// recordsLostWrite reports whether package lostwrites already reports a lost write of the object, so that checkWrites need not.
+func (v *View) recordsLostWrite(key catalog.ObjectKey) bool {
+	return slices.ContainsFunc(v.Features, func(s feature.Snapshot) bool {
+		losses, _ := s.(lostwrites.Snapshot)
+		return slices.ContainsFunc(losses, func(l lostwrites.Loss) bool { return l.Object == key.String() })
+	})
+}
+
+func (v *View) checkWrites() []feature.Problem {
+	var out []feature.Problem
+	for key, lost := range v.Conflicts {
+		if key.Kind == catalog.KindDistances { // the leader measures and writes them again
+			continue
+		}
+		for _, o := range lost {
+			if o.Object.Version.Region == v.Self.Region && v.recordsLostWrite(key) {
+				continue
+			}
+			what := "version"
+			if o.Object.Deleted {
+				what = "deletion"
+			}
+			p := feature.Problem{Severity: info, Code: lostwrites.Code, Subject: key.String(),
+				Expected: "only one region writes an object at a time",
+				Found: fmt.Sprintf("the %s written in region %s by %s was overwritten by a concurrent write",
+					what, o.Object.Version.Region, o.Object.Actor),
+				Action: "check whether the current version is the one you want, and apply or delete the object again if it is not", Since: o.At}
+			if v.Now.Sub(o.At) < warnOfLostWritesFor {
+				p.Severity = warning
+			} else if slices.ContainsFunc(v.Objects, func(o *catalog.Object) bool { return o.ObjectKey == key && o.Deleted }) {
+				continue // its history stays with its tombstone
+			}
+			out = append(out, p)
+		}
+	}
+	for _, o := range v.Refused {
+		p := feature.Problem{Severity: severe, Code: codeWriteRefused, Subject: o.String(),
+			Affects:  feature.OfRegion(o.Region),
+			Expected: "a version that this region accepts", Found: "region " + o.Region + " wrote a version that was rejected: " + o.Reason,
+			Action: "write the object again in another region"}
+		if o.Skew != 0 {
+			p.Expected, p.Action = "clocks within 5 minutes of each other", "set the clocks of region "+o.Region+" with NTP, and write the object again in that region"
+		}
+		out = append(out, p)
+	}
+	return slices.Concat(out, v.checkWritesOfDeletedOperators(), v.checkEndsFromWrongClocks())
+}
+
+// checkWritesOfDeletedOperators reports what an operator has written after its deletion. A region that is cut off cannot refuse that.
+func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
+	deleted := map[string]time.Time{}
+	for _, o := range v.Objects {
+		if o.Kind == catalog.KindOperator && o.Deleted {
+			deleted[o.Name] = time.Unix(0, o.Version.HLC)
+		}
+	}
+	for _, o := range v.Objects {
+		written := time.Unix(0, o.Version.HLC)
+		if o.Deleted || o.Kind == catalog.KindProvenance || o.Kind != catalog.KindOperator && v.Now.Sub(written) > warnOfLostWritesFor {
+			continue
+		}
+		writer, err := identity.ParseIDString(o.Actor)
+		if at, ok := deleted[writer.Name]; ok && err == nil && writer.Kind == identity.Operator && written.Sub(at) > toleratedSkew {
+			out = append(out, feature.Problem{Severity: warning, Code: codeWriteAfterDeletion, Subject: o.ObjectKey.String(), Since: written,
+				Expected: "only current operators write objects",
+				Found: fmt.Sprintf("operator %s wrote it in region %s, %s after that operator was deleted",
+					writer.Name, o.Version.Region, brief.About(written.Sub(at))),
+				Action: fmt.Sprintf("delete the object, or write it again if you want it; in region %s, review: federator audit --actor %s",
+					o.Version.Region, o.Actor)})
+		}
+	}
+	return out
+}
+
+// checkEndsFromWrongClocks reports the objects with an end that are dated in the future.
+func (v *View) checkEndsFromWrongClocks() (out []feature.Problem) {
+	for _, o := range v.Objects {
+		if ahead := time.Unix(0, o.Version.HLC).Sub(v.Now); !o.Deleted && ahead > state.MaxClockSkew && hasEnd(o) {
+			out = append(out, feature.Problem{Severity: warning, Code: codeWriteAhead, Subject: o.ObjectKey.String(),
+				Expected: "it ends after the time that was asked for",
+				Found: fmt.Sprintf("region %s has dated it %s ahead; until then, it may last longer, or begin again when a replica restarts",
+					o.Version.Region, brief.About(ahead)),
+				Action: "set the clocks with NTP; then stop it, even if it is not listed, and start it again if you still need it"})
+		}
+	}
+	return out
+}
+
+func hasEnd(o *catalog.Object) bool {
+	var m maintenance.Spec
+	return o.Kind == catalog.KindEvacuation || o.Kind == catalog.KindScopedEvacuation ||
+		o.Kind == maintenance.StoredAs && json.Unmarshal(o.Spec, &m) == nil && !m.Until.IsZero()
+}

@@ -1,0 +1,12 @@
+// Package replica runs a replica. It opens the replica's components, connects them, and stops them in
+// reverse order. The components are the packages under federation and federation, and
+// features.go lists the features. federation/DESIGN.md has the rules that they follow.
+//
+// [Init] creates a trust domain and its first region in an empty data directory. [Join] adds a replica to a
+// region with a token. [Run] runs the replica of a data directory.
+//
+// To read the code, start with replica.go. storage.go, identity.go and open.go build the components, and
+// run.go runs them. calls.go has the gRPC methods for other replicas, and lead.go has the leader's tasks.
+//
+// Here and in the components, a sibling is another replica in the same region, as in the gRPC service Siblings.
+package replica

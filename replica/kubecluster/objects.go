@@ -1,0 +1,101 @@
+package kubecluster
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"k8s.io/client-go/dynamic"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/failover/rollout/rolloutrun"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/peering/membership"
+	"github.com/federator/federator/replica/objectsync"
+)
+
+// openObjects prepares the controller that copies the cluster's routes and their policies to the federation.
+func (k *Cluster) openObjects() error {
+	client, err := dynamic.NewForConfig(k.access)
+	if err != nil {
+		return err
+	}
+	api := &objectsync.ClusterAPI{Cluster: k.API, Interface: client}
+	config := objectsync.Config{
+		API: api, Services: k.Exports,
+		Cluster: k.self.Cluster, Region: k.self.Region, TrustDomain: k.Members.TrustDomain, Catalog: k.Catalog,
+		Federation: objectStore{k.Members, Intents{Region: k.Region, Catalog: k.Catalog}}, Leading: k.Writer.Leading,
+		Rollouts: rolloutStarter{k}, External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
+	}
+	if k.Local != nil { // the cluster's own catalog, which exists only with sidecars or ingress
+		config.Local, config.WithoutSidecars = k.Local, !k.Sidecars
+	}
+	if k.hasIngress() {
+		if err := k.openIngress(api); err != nil {
+			return err
+		}
+		config.Local = k.gateways.Policies(k.Local) // also passes the policies to the ingress compiler
+	}
+	k.objects, err = objectsync.New(config)
+	if err != nil {
+		return err
+	}
+	_, err = k.API.MCSInformers.Multicluster().V1beta1().ServiceExports().Informer().AddEventHandler(k.objects.ExportHandler())
+	return err
+}
+
+// runObjects runs the controller of routes and policies. It waits for the local region's state, which says which
+// backends the stored routes need.
+func (k *Cluster) runObjects(ctx context.Context) error {
+	for !k.Loaded() {
+		if !wait.For(ctx, 20*time.Millisecond) {
+			return nil
+		}
+	}
+	k.objects.Run(ctx)
+	return nil
+}
+
+// objectStore lets the controller write objects to the region's Raft log. It implements [objectsync.Federation].
+type objectStore struct {
+	*membership.Members
+	intents Intents
+}
+
+func (s objectStore) PutObject(ctx context.Context, key catalog.ObjectKey, spec []byte, seen catalog.ObjectVersion) error {
+	err := s.intents.put(ctx, key, spec, seen)
+	if errors.Is(err, state.ErrConflict) {
+		return objectsync.ErrConflict
+	}
+	return err
+}
+
+// rolloutStarter implements [objectsync.Rollouts]. In its methods, document is the NAMESPACE/NAME of a Kubernetes object.
+type rolloutStarter struct{ k *Cluster }
+
+// meta names the Kubernetes object as the actor in the audit log.
+func (r rolloutStarter) meta(document string) state.Meta {
+	meta := r.k.Region.Meta()
+	meta.Actor = catalog.FromKubernetes + r.k.self.Cluster + "/" + document
+	return meta
+}
+
+func (r rolloutStarter) Start(ctx context.Context, document string, since time.Time, strategy canary.Strategy) (*canary.Plan, error) {
+	namespace, _, _ := strings.Cut(document, "/")
+	request := rolloutrun.Request{Namespace: namespace, Spec: canary.Spec{Strategy: strategy}, Document: document, Since: since}
+	plan, err := r.k.Rollouts.Plan(request) // a waiting object is retried often, and this needs no leader
+	if err == nil && len(plan.Problems) > 0 {
+		err = errors.New(strings.Join(plan.Problems, "; "))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r.k.Rollouts.Start(ctx, r.meta(document), request)
+}
+
+func (r rolloutStarter) Abort(ctx context.Context, document, id, reason string) error {
+	return r.k.Rollouts.Abort(ctx, r.meta(document), id, reason)
+}

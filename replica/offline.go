@@ -1,0 +1,287 @@
+package replica
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/datadir"
+	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/port"
+)
+
+// RecoverRegion makes the stopped replica of a data directory the only member of a region that has
+// permanently lost its quorum. The other replicas must join again. It fails if enough of them are running to
+// form a quorum.
+func RecoverRegion(path string) (catalog.Replica, error) { return recoverRegion(path, false) }
+
+// RecoverRegionAnyway is like [RecoverRegion], but does not check whether other replicas are running.
+func RecoverRegionAnyway(path string) (catalog.Replica, error) { return recoverRegion(path, true) }
+
+func recoverRegion(path string, skipRunningCheck bool) (catalog.Replica, error) {
+	dir := datadir.Dir(path)
+	info, err := dir.ReplicaInfo()
+	if err != nil {
+		return catalog.Replica{}, err
+	}
+	lock, err := dir.Lock()
+	if err != nil {
+		return catalog.Replica{}, err
+	}
+	defer lock.Close()
+	if err := dir.Restored(); err != nil { // fails if a restore was interrupted
+		return catalog.Replica{}, err
+	}
+	if _, err := os.Stat(dir.SealedCA()); err != nil {
+		return catalog.Replica{}, fmt.Errorf("replica %s does not hold the certificate authority of region %s, because it was not a voter; recover the region on a former voter, which has the file %s",
+			info.Replica.Name, info.Replica.Region, dir.SealedCA())
+	}
+	options := state.OfflineOptions{RaftID: info.Replica.RaftID(), Note: offlineAuditEntry("recover", info.Replica)}
+	if skipRunningCheck {
+		_, err = state.Recover(dir.Raft(), options)
+		return info.Replica, err
+	}
+	isRunning, err := runningCheck(dir, info.TrustDomain)
+	if err == nil {
+		_, err = state.RecoverIfLost(dir.Raft(), options, isRunning)
+	}
+	return info.Replica, err
+}
+
+// runningCheck returns a function that checks whether another replica is running. The check authenticates the
+// replica, because on some networks a middlebox accepts connections to any address.
+func runningCheck(dir datadir.Dir, trustDomain string) (func(*catalog.Replica) bool, error) {
+	source, err := identity.OpenSource(dir.IdentityDir())
+	if err != nil {
+		return nil, err
+	}
+	verifier, err := identity.LoadVerifier(trustDomain, dir.TrustList())
+	if err != nil {
+		return nil, err
+	}
+	localTLS := identity.TLS{Source: source, Verifier: verifier, Now: time.Now}
+	return func(r *catalog.Replica) bool {
+		expectedPeer := identity.AllowID(identity.ReplicaID(trustDomain, r.Region, r.Name))
+		c, err := port.DialTLS(context.Background(), r.PeerAddress, localTLS.Client(port.GRPC, expectedPeer), 2*time.Second)
+		return err == nil && c.Close() == nil
+	}, nil
+}
+
+func offlineAuditEntry(action string, replica catalog.Replica) state.AuditEntry {
+	host, _ := os.Hostname()
+	return state.AuditEntry{
+		Time: time.Now().UTC(), Actor: fmt.Sprintf("uid:%d@%s", os.Getuid(), replica.Name), From: "offline on " + host,
+		Action: action, Detail: "the region carries on with replica " + replica.Name + " alone",
+	}
+}
+
+// backupHeader is the first line of a backup file. The region's state follows it.
+type backupHeader struct {
+	Format      int    `json:"format"`
+	TrustDomain string `json:"trustDomain"`
+	Authority   string `json:"authority"`
+	Region      string `json:"region"`
+	// Network is empty for the default network.
+	Network string `json:"network,omitempty"`
+	// Keys hold the region's certificate authorities and gossip keys, sealed to the Recipients. If
+	// there are no keys, WhyNoKeys has the reason. Release 0.5 and earlier wrote only Keys.
+	Keys       []byte   `json:"keys,omitempty"`
+	Recipients []string `json:"recipients,omitempty"`
+	WhyNoKeys  string   `json:"whyNoKeys,omitempty"`
+	// TrustList, Lineage and Seeds are what a replica needs to find and authenticate the other replicas.
+	TrustList []byte            `json:"trustList"`
+	Lineage   []byte            `json:"lineage,omitempty"`
+	Seeds     []catalog.Replica `json:"seeds,omitempty"`
+}
+
+const (
+	backupFormat    = 1
+	maxBackupHeader = 8 << 20 // bytes
+)
+
+// RestoreOptions are the input of [Restore].
+type RestoreOptions struct {
+	// Place describes the replica to restore into. If the data directory still has its replica.json and
+	// identity, only DataDir is used.
+	Place
+	Archive io.Reader
+	// Key decrypts the keys in the backup. It is the private key of one of the backup's recipients. It is not
+	// needed if the data directory still has its identity.
+	Key string
+	// Now is the clock; nil means time.Now.
+	Now func() time.Time
+	// Runs is called for each replica of the region that is still running. Such a replica must be stopped, or
+	// two copies of the region exist. If Runs is nil, no replica is contacted.
+	Runs func(catalog.Replica)
+}
+
+// Restore restores a region from a backup, with one replica as its only member. At its first start, the
+// replica requests a new epoch from the authority region.
+func Restore(o RestoreOptions) (catalog.Replica, error) {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	archive := bufio.NewReaderSize(o.Archive, 64<<10)
+	head, err := readBackupHeader(archive)
+	if err != nil {
+		return catalog.Replica{}, err
+	}
+	if o.Network != "" && storedNetwork(o.Network) != head.Network {
+		return catalog.Replica{}, fmt.Errorf("region %s is in network %s, and --network says %s; omit --network, because a region cannot change its network",
+			head.Region, cmp.Or(head.Network, catalog.DefaultNetwork), o.Network)
+	}
+	dir := datadir.Dir(o.DataDir)
+	info, err := dir.ReplicaInfo()
+	var replica catalog.Replica
+	switch {
+	case errors.Is(err, datadir.ErrNotFounded): // the directory holds no replica
+		replica, err = o.restoreToEmpty(head, archive)
+	case err == nil:
+		replica, err = info.Replica, restoreInPlace(dir, info.Replica, head, archive)
+	}
+	if err == nil && o.Runs != nil {
+		reportRunning(dir, head, o.Runs)
+	}
+	return replica, err
+}
+
+// restoreInPlace restores into a data directory that kept its identity.
+func restoreInPlace(dir datadir.Dir, replica catalog.Replica, head backupHeader, archive io.Reader) error {
+	lock, err := dir.Lock()
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := dir.FollowKey(&replica); err != nil { // the key may have been rotated since replica.json was written
+		return err
+	}
+	return dir.Restoring(func() error {
+		if err := restoreState(dir, replica, head, archive); err != nil {
+			return err
+		}
+		// Otherwise the first start would mistake the new, empty log for a lost one.
+		return datadir.WriteJSON(dir.FoundingFile(), &datadir.Founding{Restored: true})
+	})
+}
+
+// reportRunning contacts all replicas in the backup concurrently, and reports those that are running.
+func reportRunning(dir datadir.Dir, head backupHeader, report func(catalog.Replica)) {
+	isRunning, err := runningCheck(dir, head.TrustDomain)
+	if err != nil {
+		return // the restore has succeeded, and the agent reports this error when it starts
+	}
+	siblings := slices.DeleteFunc(slices.Clone(head.Seeds), func(r catalog.Replica) bool { return r.Region != head.Region })
+	running := make([]bool, len(siblings))
+	var wg sync.WaitGroup
+	for i := range siblings {
+		wg.Go(func() { running[i] = isRunning(&siblings[i]) })
+	}
+	wg.Wait()
+	for i, r := range siblings {
+		if running[i] {
+			report(r)
+		}
+	}
+}
+
+func readBackupHeader(archive *bufio.Reader) (backupHeader, error) {
+	var head backupHeader
+	line, err := readLine(archive, maxBackupHeader)
+	if err != nil {
+		return head, fmt.Errorf("backup: %w", err)
+	}
+	if err := json.Unmarshal(line, &head); err != nil || head.Region == "" {
+		return head, errors.New("backup: expected a file that federator backup wrote; this file has no backup header")
+	}
+	if head.Format != backupFormat {
+		return head, fmt.Errorf("backup: format %d, expected %d; restore it with the release that wrote it", head.Format, backupFormat)
+	}
+	return head, nil
+}
+
+func readLine(r *bufio.Reader, limit int) ([]byte, error) {
+	var line []byte
+	for {
+		part, err := r.ReadSlice('\n')
+		line = append(line, part...)
+		switch {
+		case len(line) > limit:
+			return nil, fmt.Errorf("the first line is longer than %d bytes", limit)
+		case err == nil:
+			return line, nil
+		case !errors.Is(err, bufio.ErrBufferFull):
+			return nil, fmt.Errorf("cut short: %w", err)
+		}
+	}
+}
+
+func restoreState(dir datadir.Dir, replica catalog.Replica, head backupHeader, archive io.Reader) error {
+	if head.Region != replica.Region {
+		return fmt.Errorf("the backup is of region %s, the replica of %s; restore it on a replica of %s", head.Region, replica.Region, head.Region)
+	}
+	if err := os.MkdirAll(dir.Raft(), 0o700); err != nil {
+		return err
+	}
+	options := state.OfflineOptions{RaftID: replica.RaftID(), Replica: &replica, Note: offlineAuditEntry("restore", replica)}
+	_, err := state.Restore(dir.Raft(), archive, options)
+	return err
+}
+
+// restoreToEmpty restores into an empty data directory. The CA in the backup signs the new replica's certificate.
+func (o *RestoreOptions) restoreToEmpty(head backupHeader, archive io.Reader) (catalog.Replica, error) {
+	if o.Region != "" && o.Region != head.Region {
+		return catalog.Replica{}, fmt.Errorf("the backup is of region %s, and --region says %s; omit --region, or use the backup of %s", head.Region, o.Region, o.Region)
+	}
+	if len(head.Keys) == 0 {
+		return catalog.Replica{}, errNoKeys
+	}
+	if o.Key == "" {
+		return catalog.Replica{}, errors.New("restoring on a new machine requires the recovery key, or the key of another recipient of the backup; pass its file with --key-file")
+	}
+	regionKeys, ca, err := head.openKeys(o.Key)
+	if err != nil {
+		return catalog.Replica{}, err
+	}
+	o.Region, o.Network = head.Region, head.Network
+	if o.Cluster == "" {
+		if o.Cluster, err = head.onlyCluster(); err != nil {
+			return catalog.Replica{}, err
+		}
+	}
+	lock, err := o.claim()
+	if err != nil {
+		return catalog.Replica{}, err
+	}
+	defer lock.Close()
+	dir, replica, replicaKeys, err := o.prepare()
+	if err != nil {
+		return catalog.Replica{}, err
+	}
+	// If the backup's CA has expired, backdate the certificate to the CA's expiry. The authority region renews both later.
+	issuedAt := slices.MinFunc([]time.Time{o.Now(), ca.Certificate.NotAfter}, time.Time.Compare)
+	if err := replicaKeys.Certify(ca, replica, issuedAt); err != nil {
+		return catalog.Replica{}, err
+	}
+	secrets, err := regionKeys.Secrets(ca, replica.Recipient)
+	if err != nil {
+		return catalog.Replica{}, err
+	}
+	info := datadir.ReplicaInfo{Format: datadir.Format, TrustDomain: head.TrustDomain, Authority: head.Authority, Replica: replica, Seeds: head.Seeds}
+	return replica, dir.Restoring(func() error {
+		if err := restoreState(dir, replica, head, archive); err != nil {
+			return err
+		}
+		// Settle writes the replica's files. It needs no separate gossip keys (nil), because secrets has them.
+		return dir.Settle(info, &datadir.Founding{Restored: true, Secrets: secrets}, head.TrustList, head.Lineage, nil)
+	})
+}

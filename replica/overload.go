@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"context"
+	"io"
+
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/overload"
+	"github.com/federator/federator/internal/api/pb"
+)
+
+// callQueues has the calls that workloads can make in large numbers. Those of replicas and operators never wait.
+type callQueues struct{ certificates, streams *overload.Queue }
+
+func newCallQueues() callQueues {
+	return callQueues{
+		certificates: overload.NewQueue(
+			pb.Enrollment_IssueSVID_FullMethodName,
+			pb.Enrollment_MachineSVID_FullMethodName,
+			pb.Enrollment_FetchJWT_FullMethodName,
+		),
+		streams: overload.NewQueue(
+			discoveryv3.AggregatedDiscoveryService_StreamAggregatedResources_FullMethodName,
+			discoveryv3.AggregatedDiscoveryService_DeltaAggregatedResources_FullMethodName,
+		),
+	}
+}
+
+func (r *Replica) overloadedParts() overload.Snapshot {
+	return overload.Snapshot{
+		Peer:         r.port.Overloaded(overload.ReportFor),
+		XDS:          r.xds.Overloaded(overload.ReportFor),
+		Certificates: r.queues.certificates.Overloaded(overload.ReportFor),
+		Streams:      r.queues.streams.Overloaded(overload.ReportFor),
+		DNS:          r.dns != nil && r.dns.Overloaded(overload.ReportFor),
+		PublicDNS:    r.publicDNS != nil && r.publicDNS.Overloaded(overload.ReportFor),
+	}
+}
+
+func (r *Replica) isSlow(peer catalog.Replica) bool { return r.gossip.Slow(peer.Region, peer.Name) }
+
+// dialAfterReplication connects to a replica for an exchange that can wait. While either replica lacks CPU, the replication stream
+// gets its handshake first, because a region counts as reachable again only when that stream has caught up.
+func (r *Replica) dialAfterReplication(ctx context.Context, to catalog.Replica) (grpc.ClientConnInterface, io.Closer, error) {
+	if r.isSlow(to) && !r.importer.Synced(to.Region) {
+		return nil, nil, status.Error(codes.Unavailable, "the replica answers slowly, and replication has not caught up")
+	}
+	return r.peers.Dial(ctx, to)
+}

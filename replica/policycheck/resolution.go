@@ -1,0 +1,138 @@
+package policycheck
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/federation/feature/apierror"
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/locality"
+)
+
+var (
+	codePolicyUnreadable = problem.Declare("policy-unreadable", problem.Error, "Policy needs a newer release",
+		"A policy needs a newer release.")
+	codePolicyRegion = problem.Declare("policy-region", problem.Warning, "Policy names an unknown region",
+		"A policy names unknown regions.")
+	codePolicyExcludesAll = problem.Declare("policy-excludes-all", problem.Error, "Policy excludes every endpoint of a service",
+		"A service has endpoints, but none in the `failoverRegions` of its policy, so clients get none.")
+	codePolicyUnused = problem.Declare("policy-unused", problem.Info, "Policy names an unknown service",
+		"A policy names an unknown service.")
+	codePolicyRefused = problem.Declare("policy-refused", problem.Warning, "Resolution policy has no effect",
+		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because its cluster may not export the service.")
+)
+
+// checkPolicies reports policies that are unreadable or refused, or that name unknown regions or
+// services.
+func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
+	var known []string
+	for _, r := range facts.Regions {
+		known = append(known, r.Name)
+	}
+	exported := map[string]bool{catalog.DefaultPolicy: true}
+	for _, s := range facts.Services {
+		exported[s.Name.String()] = true
+	}
+	out := checkFailoverRegions(facts)
+	for _, o := range facts.Living(catalog.KindPolicy) {
+		var p catalog.Policy
+		if err := json.Unmarshal(o.Spec, &p); err != nil {
+			out = append(out, feature.Problem{Severity: feature.Error, Code: codePolicyUnreadable, Subject: "policy " + o.Name,
+				Expected: "a policy that this release can read",
+				Found:    err.Error(),
+				Action:   "upgrade this replica, or apply the policy again",
+				Affects:  feature.OfServiceNamed(o.Name)})
+			continue
+		}
+		if strays := UnknownRegions(p, known); len(strays) > 0 {
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRegion, Subject: "policy " + o.Name,
+				Expected: "regions of the federation",
+				Found:    "unknown: " + strings.Join(strays, ", "),
+				Action:   "correct the region names in the policy, unless these regions will join soon",
+				Affects:  feature.OfServiceNamed(o.Name)})
+		}
+		if !exported[o.Name] {
+			out = append(out, feature.Problem{Severity: feature.Info, Code: codePolicyUnused, Subject: "policy " + o.Name,
+				Expected: "a service with this name",
+				Found:    "no cluster exports such a service",
+				Action:   "delete the policy if the service will not be exported again"})
+		}
+	}
+	for i := range s.Policies {
+		p := &s.Policies[i]
+		subject := fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s", p.Namespace, p.Name, p.Cluster)
+		switch strays := UnknownRegions(p.Policy, known); {
+		case p.Standing == catalog.StandsRefused:
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRefused, Subject: subject,
+				Expected: "the cluster is allowed to export " + p.About().String(),
+				Found:    "refused by " + apierror.RulesNamed(p.Rules) + "; the policy has no effect",
+				Action: "delete the ResolutionPolicy, or allow the cluster in one of the export rules for the service: " +
+					"federator get exportrule " + p.Rules[0] + " -o yaml",
+				Affects: feature.OfService(p.About())})
+		case p.Standing == catalog.StandsInForce && len(strays) > 0:
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRegion, Subject: subject,
+				Expected: "regions of the federation",
+				Found:    "unknown: " + strings.Join(strays, ", "),
+				Action:   "correct the region names in the policy, unless these regions will join soon",
+				Affects:  feature.OfService(p.About())})
+		}
+	}
+	return out
+}
+
+// checkFailoverRegions reports the services that run only where their policy lets nothing serve.
+func checkFailoverRegions(facts *feature.Facts) (out []feature.Problem) {
+	for _, s := range facts.Services {
+		policy, name := facts.Conditions.Policy(s.Name)
+		if len(policy.FailoverRegions) == 0 {
+			continue
+		}
+		var regions []string
+		for _, b := range locality.AllBackends(s) {
+			if b.Set != nil && len(b.Set.Endpoints) > 0 {
+				regions = append(regions, b.Region)
+			}
+		}
+		if len(regions) == 0 || slices.ContainsFunc(regions, func(r string) bool { return slices.Contains(policy.FailoverRegions, r) }) {
+			continue
+		}
+		out = append(out, feature.Problem{Severity: feature.Error, Code: codePolicyExcludesAll, Subject: "service " + s.Name.String(),
+			Expected: "endpoints in a region that may serve",
+			Found: fmt.Sprintf("clients get no endpoint: it runs in %s, and policy %s lets only %s serve",
+				strings.Join(slices.Compact(slices.Sorted(slices.Values(regions))), ", "), name, strings.Join(policy.FailoverRegions, ", ")),
+			Action:  "correct failoverRegions in that policy, or run the service in one of those regions",
+			Affects: feature.OfService(s.Name)})
+	}
+	return out
+}
+
+// UnknownRegions returns the regions in a policy that are not among the known ones.
+func UnknownRegions(p catalog.Policy, known []string) []string {
+	named := map[string]bool{}
+	note := func(places ...string) {
+		for _, at := range places {
+			region, _, _ := strings.Cut(at, "/")
+			named[region] = true
+		}
+	}
+	note(p.RegionOrder...)
+	note(p.FailoverRegions...)
+	note(slices.Collect(maps.Keys(p.Weights))...)
+	note(slices.Concat(p.RegionGroups...)...)
+	if p.Capacity != nil {
+		note(slices.Collect(maps.Keys(p.Capacity.UnreportedDemand))...)
+	}
+	for from, order := range p.RegionOrderFrom {
+		note(from)
+		note(order...)
+	}
+	for _, region := range known {
+		delete(named, region)
+	}
+	return slices.Sorted(maps.Keys(named))
+}

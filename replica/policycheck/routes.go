@@ -1,0 +1,199 @@
+package policycheck
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/serverport"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/peering/token"
+)
+
+var (
+	codeRouteRejected = problem.Declare("route-rejected", problem.Warning, "Route is rejected",
+		"A [route](routes.md#precedence) has no effect on one of its services. The finding gives the reason.")
+	codeTrafficPolicyRejected = problem.Declare("traffic-policy-rejected", problem.Warning, "Traffic policy is rejected",
+		"A TrafficPolicy or TelemetryPolicy has no effect on one of its services. The finding gives the reason.")
+	codeRouteShadowed = problem.Declare("route-shadowed", problem.Warning, "Part of a route has no effect",
+		"A rule has no effect, because another one takes precedence.")
+	codeTrafficPolicyShadowed = problem.Declare("traffic-policy-shadowed", problem.Warning, "Part of a traffic policy has no effect",
+		"A section has no effect, because another one takes precedence, or the collector of a TelemetryPolicy is not exported.")
+	codeRouteWithoutBackend = problem.Declare("route-without-backend", problem.Error|problem.Warning, "Route has no usable backend",
+		"A backend of a route cannot be used, or a rule has none. It is an error if requests fail because of it.",
+		problem.HurtsAsError)
+	codeAccessPolicyRejected = problem.Declare("access-policy-rejected", problem.Error|problem.Warning, "Access policy is rejected",
+		"An AccessPolicy or a cluster's MTLSPolicy is invalid or not in effect. An invalid policy denies every request.",
+		problem.HurtsAsError)
+	codeAccessPolicyIneffective = problem.Declare("access-policy-ineffective", problem.Warning, "Part of an access policy has no effect",
+		"A part of an AccessPolicy or of a cluster's MTLSPolicy does not do what it seems to.")
+	codeRouteOldReplica = problem.Declare("route-old-replica", problem.Error, "Old replica ignores routes and policies",
+		"A replica runs a release that ignores routes, access policies or defaults. Upgrade it.")
+)
+
+// checkRoutes reports the routes and policies that do not take effect as they were written.
+func (s *Snapshot) checkRoutes(facts *feature.Facts) []feature.Problem {
+	var out []feature.Problem
+	failing := failingRules(facts)
+	for i := range s.TrafficStatuses {
+		status := &s.TrafficStatuses[i]
+		out = append(out, trafficProblems(status, failing[routeOfService{status.Origin, status.Service}])...)
+	}
+	// An object may name one service several times, once for each port.
+	out = slices.CompactFunc(out, feature.Problem.SameAs)
+	return slices.Concat(out, s.accessProblems(), callerLimitsWithoutMTLS(facts), replicasWithoutRoutes(facts))
+}
+
+type routeOfService struct {
+	route   traffic.Origin
+	service traffic.Name
+}
+
+// failingRules says, for each route, why some of its requests fail.
+func failingRules(facts *feature.Facts) map[routeOfService]string {
+	failing := map[routeOfService]string{}
+	for _, s := range facts.Services {
+		if s.Traffic == nil {
+			continue
+		}
+		for i := range s.Traffic.Rules {
+			rule := &s.Traffic.Rules[i]
+			if key, why := (routeOfService{rule.Origin, traffic.Name(s.Name)}), rule.WhyRequestsFail(); why != "" && failing[key] == "" {
+				failing[key] = fmt.Sprintf("requests that match rule %d fail: %s", rule.Index+1, why)
+			}
+		}
+	}
+	return failing
+}
+
+// howToChange says where an object is edited.
+func howToChange(o traffic.Origin) string {
+	kind := o.Kind.StoredAs()
+	if o.Cluster != "" {
+		return fmt.Sprintf("see it in cluster %s with: kubectl -n %s describe %s %s", o.Cluster, o.Namespace, kind, o.Name)
+	}
+	return fmt.Sprintf("see it with: federator get %s %s/%s -o yaml", kind, o.Namespace, o.Name)
+}
+
+func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) {
+	base := feature.Problem{Severity: feature.Warning, Subject: s.Origin.String()}
+	if s.Service != (traffic.Name{}) {
+		base.Subject += " for " + s.Service.String()
+		base.Affects = feature.OfService(catalog.ServiceName(s.Service))
+	}
+	rejected, shadowed := codeRouteRejected, codeRouteShadowed
+	if s.Origin.Kind.Is(traffic.CategoryPolicy) {
+		rejected, shadowed = codeTrafficPolicyRejected, codeTrafficPolicyShadowed
+	}
+	add := func(code problem.Code, expected, found, action string) {
+		p := base
+		p.Code, p.Expected, p.Found, p.Action = code, expected, found, action+"; "+howToChange(s.Origin)
+		out = append(out, p)
+	}
+	switch s.Acceptance.Reason {
+	case traffic.Accepted:
+	case traffic.Conflicted:
+		add(shadowed, "it takes effect", s.Acceptance.Message, "delete one of the two objects, or combine them")
+		return out
+	default:
+		add(rejected, "it is accepted", fmt.Sprintf("%s: %s", s.Acceptance.Reason, s.Acceptance.Message),
+			"fix the cause, or delete the object")
+		return out
+	}
+	if len(s.Shadowed) > 0 {
+		action := "remove the part that has no effect, or make it more specific"
+		if d := s.Origin.Kind.Decoder(); d != nil && d.ShadowedAdvice != "" {
+			action = d.ShadowedAdvice
+		}
+		add(shadowed, "all of it takes effect", strings.Join(brief.Most(s.Shadowed, 3), "; "), action)
+	}
+	found := s.Backends.Message
+	if failure != "" {
+		base.Severity = feature.Error
+		found = failure
+	}
+	if found != "" {
+		add(codeRouteWithoutBackend, "every backend can be used", found,
+			"export the backend, or correct the route's backendRefs")
+	}
+	return out
+}
+
+// replicasWithoutRoutes finds older replicas that joined, or came back, after the first route was written.
+func replicasWithoutRoutes(facts *feature.Facts) (out []feature.Problem) {
+	var newest *catalog.Object
+	var protocol int
+	for _, o := range facts.Objects {
+		if p := o.Kind.ProtocolFor(o.Spec); !o.Deleted && p > protocol && o.Kind != token.KindMachine { // only its own region reads a token
+			newest, protocol = o, p
+		}
+	}
+	for _, r := range facts.Replicas {
+		if r.MaxProtocol > 0 && r.MaxProtocol < protocol {
+			out = append(out, feature.Problem{
+				Severity: feature.Error, Code: codeRouteOldReplica, Subject: "replica " + r.Region + "/" + r.Name,
+				Expected: fmt.Sprintf("it supports protocol %d, which %s requires", protocol, newest.ObjectKey),
+				Found: fmt.Sprintf("it supports only protocols up to %d, so it ignores that object, "+
+					"or denies every request to the services of such an access policy", r.MaxProtocol),
+				Action:  "upgrade it; until then, routes and policies can be deleted but not changed",
+				Affects: feature.OfRegion(r.Region)})
+		}
+	}
+	return out
+}
+
+var codeRateLimitWithoutMTLS = problem.Declare("rate-limit-without-mtls", problem.Warning, "Rate limit is not enforced",
+	"A TrafficPolicy has [limits by caller or for the region](routes.md#rate-limits), but the service does not require mTLS, "+
+		"so its servers do not enforce them.")
+
+// callerLimitsWithoutMTLS reports the rate limits by caller, and the regional ones, that no server can enforce.
+func callerLimitsWithoutMTLS(facts *feature.Facts) (out []feature.Problem) {
+	for _, s := range facts.Services {
+		policy := s.Traffic.ServicePolicy()
+		if len(policy.CallerLimits()) > 0 && serverport.MTLSOf(facts.Conditions, s) == nil {
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeRateLimitWithoutMTLS,
+				Subject:  policy.Sources["rateLimits"].String() + " for " + s.Name.String(),
+				Expected: "the service requires mTLS, which identifies its callers",
+				Found:    "it does not, so the regional limits and those by caller have no effect",
+				Action:   "remove those limits, or run: federator mtls require " + s.Name.String(),
+				Affects:  feature.OfService(s.Name)})
+		}
+	}
+	return out
+}
+
+func (s *Snapshot) accessProblems() (out []feature.Problem) {
+	for _, status := range s.AccessStatuses {
+		var governed feature.Scope
+		for _, name := range status.Services {
+			governed.Services = append(governed.Services, catalog.ServiceName(name))
+		}
+		if status.Acceptance.Reason != traffic.Accepted {
+			p := feature.Problem{Severity: feature.Warning, Code: codeAccessPolicyRejected, Subject: status.Origin.String(),
+				Expected: "it is accepted",
+				Found:    fmt.Sprintf("%s: %s", status.Acceptance.Reason, status.Acceptance.Message),
+				Action:   "fix the cause, or delete the object; " + howToChange(status.Origin),
+				Affects:  governed}
+			if status.Acceptance.Reason == traffic.UnsupportedValue && !status.DryRun {
+				p.Severity = feature.Error
+			}
+			out = append(out, p)
+		}
+		var warnings []string
+		for _, w := range status.Warnings {
+			warnings = append(warnings, w.Message)
+		}
+		if len(warnings) > 0 {
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeAccessPolicyIneffective, Subject: status.Origin.String(),
+				Expected: "all of its rules apply as written",
+				Found:    strings.Join(brief.Most(warnings, 3), "; "),
+				Action:   "correct the policy or the service; " + howToChange(status.Origin),
+				Affects:  governed})
+		}
+	}
+	return out
+}

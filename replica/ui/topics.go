@@ -1,0 +1,186 @@
+package ui
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/internal/api/livepb"
+	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/api/lookupspb"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/api/whatifpb"
+	"github.com/federator/federator/internal/problem/plainerror"
+	"github.com/federator/federator/internal/wait"
+)
+
+const (
+	// overviewSilence is how long the overview may stay silent before the agent counts as lost. The
+	// agent sends it every second.
+	overviewSilence = 5 * time.Second
+	// A poll that is slow pauses for pollPauseFactor times its duration, but at most for
+	// maxPollSlowdown times its usual pause, because the duration includes the network.
+	pollPauseFactor = 100
+	maxPollSlowdown = 4
+)
+
+// sourceOf lists everything that the page can read. The parameters are the JSON of the request.
+func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
+	a := s.agent
+	switch topic {
+	case "overview":
+		return streamed(a, livepb.Live_WatchOverview_FullMethodName, &livepb.OverviewRequest{}, &livepb.Overview{}, parameters, overviewSilence)
+	case "services":
+		return streamed(a, livepb.Live_WatchServices_FullMethodName, &livepb.ServicesRequest{}, &livepb.ServiceList{}, parameters, 0)
+	case "service":
+		return streamed(a, livepb.Live_WatchService_FullMethodName, &livepb.ServiceRequest{}, &livepb.Service{}, parameters, 0)
+	case "operations":
+		return streamed(a, livepb.Live_WatchOperations_FullMethodName, &livepb.OperationsRequest{}, &livepb.Operations{}, parameters, 0)
+	case "health":
+		return streamed(a, livepb.Live_WatchHealth_FullMethodName, &livepb.HealthRequest{}, &livepb.HealthList{}, parameters, 0)
+	case "problems":
+		current, err := streamed(a, livepb.Live_WatchProblems_FullMethodName, &livepb.ProblemsRequest{}, &livepb.Problems{}, parameters, 0)
+		return orOlder(current, olderProblems(a)), err
+	case "audit":
+		current, err := streamed(a, livepb.Live_WatchAudit_FullMethodName, &livepb.AuditRequest{}, &livepb.Audit{}, parameters, 0)
+		return orOlder(current, olderAudit(a)), err
+	case "ingress":
+		return streamed(a, livepb.Live_WatchIngress_FullMethodName, &livepb.IngressRequest{}, &livepb.Ingress{}, parameters, 0)
+	case "coverage":
+		return streamed(a, livepb.Live_WatchCoverage_FullMethodName, &livepb.CoverageRequest{}, &livepb.Coverage{}, parameters, 0)
+	case "external":
+		return streamed(a, livepb.Live_WatchExternal_FullMethodName, &livepb.ExternalRequest{}, &livepb.ExternalServices{}, parameters, 0)
+	case "maintenance":
+		return streamed(a, livepb.Live_WatchMaintenance_FullMethodName, &livepb.MaintenanceRequest{}, &livepb.Maintenance{}, parameters, 0)
+	case "top", "breakdown", "flows", "causes", "routes": // a view can group the same traffic in several ways
+		return polled(a, loadpb.Load_Top_FullMethodName, &loadpb.TopRequest{}, &loadpb.TopResponse{}, parameters, topPause(parameters))
+	case "endpointLoad":
+		return polled(a, loadpb.EndpointLoad_List_FullMethodName, &loadpb.EndpointsRequest{}, &loadpb.EndpointsResponse{}, parameters, 3*time.Second)
+	case "lookups":
+		return polled(a, lookupspb.Lookups_List_FullMethodName, &lookupspb.ListRequest{}, &lookupspb.LookupList{}, parameters, 5*time.Second)
+	case "history":
+		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
+	case "whatif":
+		request := &whatifpb.AnalyzeRequest{AcceptUnknown: true}
+		return polled(a, whatifpb.WhatIf_Analyze_FullMethodName, request, &whatifpb.Analysis{}, parameters, 5*time.Second)
+	case "ca":
+		return polled(a, pb.Operator_CAStatus_FullMethodName, &pb.CAStatusRequest{}, &pb.CAStatusResponse{}, parameters, time.Second)
+	case "report":
+		return s.reportSource(parameters)
+	case "demo":
+		return s.demoSource, nil
+	}
+	return nil, errors.New("no such topic")
+}
+
+// topPause is longer for a window other than the default, for which the agent asks every other region.
+func topPause(parameters []byte) time.Duration {
+	var request loadpb.TopRequest
+	if protojson.Unmarshal(parameters, &request) == nil && request.GetWindow() != nil {
+		return 5 * time.Second
+	}
+	return time.Second
+}
+
+// encode returns the JSON that the browser gets.
+func encode(m proto.Message) ([]byte, error) {
+	if service, ok := m.(*livepb.Service); ok {
+		withoutValues(service)
+	}
+	options := protojson.MarshalOptions{EmitDefaultValues: true}
+	data, err := options.Marshal(m)
+	if err != nil || !plainerror.MayHave(string(data)) {
+		return data, err
+	}
+	rewriteErrors(m)
+	return options.Marshal(m)
+}
+
+// streamed returns the source of a streaming method. Unless silence is zero, the agent counts as
+// lost when it has sent nothing for that long.
+func streamed(a *agent, method string, request, response proto.Message, parameters []byte, silence time.Duration) (source, error) {
+	return func(ctx context.Context, publish func([]byte)) error {
+		return a.use(ctx, func(conn Conn) error {
+			ctx, cancel := context.WithCancelCause(ctx)
+			defer cancel(nil)
+			silent := status.Errorf(codes.Unavailable, "the agent has sent nothing for %s", silence)
+			heard := func() {}
+			if silence > 0 {
+				watchdog := time.AfterFunc(silence, func() { cancel(silent) })
+				defer watchdog.Stop()
+				heard = func() { watchdog.Reset(silence) }
+			}
+			err := receive(ctx, conn, method, request, response, func(data []byte) {
+				heard()
+				publish(data)
+			})
+			if errors.Is(context.Cause(ctx), silent) {
+				return silent
+			}
+			return err
+		})
+	}, protojson.Unmarshal(parameters, request)
+}
+
+func receive(ctx context.Context, conn Conn, method string, request, response proto.Message, publish func([]byte)) error {
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method)
+	if err != nil {
+		return err
+	}
+	// After io.EOF, RecvMsg returns the reason.
+	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	for {
+		if err := stream.RecvMsg(response); err != nil {
+			return err
+		}
+		data, err := encode(response)
+		if err != nil {
+			return err
+		}
+		publish(data)
+	}
+}
+
+// polled returns the source of a method whose answer the catalog's watch does not cover.
+func polled(a *agent, method string, request, response proto.Message, parameters []byte, every time.Duration) (source, error) {
+	return repeat(every, func(ctx context.Context) ([]byte, error) {
+		if err := a.invoke(ctx, method, request, response); err != nil {
+			return nil, err
+		}
+		return encode(response)
+	}), protojson.Unmarshal(parameters, request)
+}
+
+func repeat(every time.Duration, get func(context.Context) ([]byte, error)) source {
+	return func(ctx context.Context, publish func([]byte)) error {
+		// The faster of two polls sets the pause, so that one delayed answer does not freeze a view.
+		for before := time.Duration(0); ; {
+			began := time.Now()
+			data, err := get(ctx)
+			if err != nil {
+				return err
+			}
+			publish(data)
+			took := time.Since(began)
+			if !wait.For(ctx, min(max(every, pollPauseFactor*min(took, before)), maxPollSlowdown*every)) {
+				return ctx.Err()
+			}
+			before = took
+		}
+	}
+}
+
+func (a *agent) invoke(ctx context.Context, method string, request, response proto.Message) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return a.use(ctx, func(conn Conn) error { return conn.Invoke(ctx, method, request, response) })
+}

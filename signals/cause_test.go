@@ -1,0 +1,19 @@
+package signals
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestTheManualHasEveryCause(t *testing.T) {
+	page, err := os.ReadFile("../docs/observe.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for cause := range meanings {
+		if !strings.Contains(string(page), "`"+string(cause)+"`") {
+			t.Errorf("docs/observe.md lacks the cause %s", cause)
+		}
+	}
+}

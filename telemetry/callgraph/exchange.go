@@ -1,0 +1,209 @@
+package callgraph
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/whatifpb"
+	"github.com/federator/federator/kinds/egress/external"
+	"github.com/federator/federator/peering/membership"
+	"github.com/federator/federator/peering/rpc"
+	"github.com/federator/federator/signals"
+	"github.com/federator/federator/signals/health"
+	"github.com/federator/federator/signals/loadreport"
+)
+
+const (
+	// Window is how far back the graph reaches.
+	Window = 15 * time.Minute
+	// reuseFor is how long one graph answers all readers.
+	reuseFor = 3 * time.Second
+	// regionTimeout is how long a region may take to answer. It leaves time for a second replica.
+	regionTimeout, replicaTimeout = 3 * time.Second, 1500 * time.Millisecond
+	// maxCalls limits the calls of one region.
+	maxCalls = 10_000
+	// maxCallerBytes limits a SPIFFE ID that another region sends.
+	maxCallerBytes = 1024
+)
+
+// Exchange collects the calls of all regions, and tells the other regions about those of its own.
+type Exchange struct {
+	whatifpb.UnimplementedCallGraphServer
+	TrustDomain string
+	Catalog     *catalog.Catalog
+	Members     *membership.Members
+	Peers       *membership.Peers
+	Load        *loadreport.Store
+	External    *external.Directory
+
+	mu     sync.Mutex
+	latest Graph
+	madeAt time.Time
+}
+
+// Feature returns the service that the other regions call, and the calls for check.
+func (x *Exchange) Feature() feature.Feature {
+	return feature.Feature{
+		Register: func(r grpc.ServiceRegistrar) { whatifpb.RegisterCallGraphServer(r, x) },
+		Snapshot: func() feature.Snapshot { return callSource{x} },
+	}
+}
+
+// ListCalls implements [whatifpb.CallGraphServer]. The answer names callers, which only a trusted region may learn.
+func (x *Exchange) ListCalls(ctx context.Context, _ *whatifpb.ListCallsRequest) (*whatifpb.CallList, error) {
+	if peer, _ := rpc.PeerID(ctx); !x.Catalog.Trusts(peer.Region) {
+		return nil, status.Errorf(codes.PermissionDenied, "it does not trust region %s", peer.Region)
+	}
+	return x.ownCalls(), nil
+}
+
+func (x *Exchange) ownCalls() *whatifpb.CallList {
+	reported, _, dropped := x.Load.Calls(Window)
+	list := &whatifpb.CallList{Truncated: dropped}
+	seen := map[Call]bool{}
+	for _, r := range reported {
+		c := Call{Caller: r.Caller, Service: r.Service, Kind: KindOf(r.Kind)}
+		if seen[c] {
+			continue
+		}
+		if len(seen) == maxCalls {
+			list.Truncated = true
+			break
+		}
+		seen[c] = true
+		call := &whatifpb.Call{Caller: c.Caller, Service: c.Service.String(), Kind: string(c.Kind)}
+		if c.Kind == signals.External {
+			call.Gateway = x.gatewayOf(c.Service)
+		}
+		list.Calls = append(list.Calls, call)
+	}
+	return list
+}
+
+// KindOf returns what the services are that a kind of client calls.
+func KindOf(client loadreport.ClientKind) signals.Kind {
+	switch client {
+	case loadreport.Local:
+		return signals.Local
+	case loadreport.External:
+		return signals.External
+	}
+	return signals.Federated
+}
+
+// gatewayOf returns the name of the egress gateway of an external service, or "".
+func (x *Exchange) gatewayOf(name catalog.ServiceName) string {
+	for _, s := range x.External.Peek(name.Namespace) {
+		if s.Name == name.Name && s.Gateway != nil {
+			return s.Gateway.Name
+		}
+	}
+	return ""
+}
+
+// Graph returns the calls of the last [Window]. It asks the other regions, and so may take a few seconds.
+func (x *Exchange) Graph(ctx context.Context) Graph {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if time.Since(x.madeAt) < reuseFor {
+		return x.latest
+	}
+	regions := slices.Sorted(slices.Values(x.Members.Regions()))
+	lists := make([]*whatifpb.CallList, len(regions))
+	missing := make([]string, len(regions))
+	var asking sync.WaitGroup
+	for i, region := range regions {
+		asking.Go(func() { lists[i], missing[i] = x.ask(ctx, region) })
+	}
+	asking.Wait()
+	var calls []Call
+	var unknown []string
+	for i, region := range regions {
+		calls = append(calls, decodeCalls(lists[i], region)...)
+		switch {
+		case missing[i] != "":
+			unknown = append(unknown, fmt.Sprintf("the calls of region %s are unknown, because %s", region, missing[i]))
+		case lists[i].GetTruncated():
+			unknown = append(unknown, fmt.Sprintf("some calls of region %s are unknown, because it has too many", region))
+		}
+	}
+	g := New(x.TrustDomain, x.Catalog.Services(), calls)
+	g.Gateways = x.External.Gateways()
+	g.Unknown = unknown
+	if ctx.Err() == nil {
+		x.latest = g
+		x.madeAt = time.Now()
+	}
+	return g
+}
+
+// ask returns the calls of a region, or says why they are missing.
+func (x *Exchange) ask(ctx context.Context, region string) (list *whatifpb.CallList, missing string) {
+	if region == x.Members.Self.Region {
+		return x.ownCalls(), ""
+	}
+	if x.Catalog.Conditions().Reach[region] != catalog.Reachable {
+		return nil, "it is unreachable"
+	}
+	ctx, cancel := context.WithTimeout(ctx, regionTimeout)
+	defer cancel()
+	missing = "it did not answer"
+	list, err := membership.Ask(ctx, x.Peers, x.Members.Of(region), replicaTimeout,
+		func(ctx context.Context, conn *grpc.ClientConn) (*whatifpb.CallList, error) {
+			list, err := whatifpb.NewCallGraphClient(conn).ListCalls(ctx, &whatifpb.ListCallsRequest{})
+			switch status.Code(err) {
+			case codes.Unimplemented:
+				missing = "it runs a release that does not share them"
+			case codes.PermissionDenied:
+				missing = "it does not trust region " + x.Members.Self.Region
+			}
+			return list, err
+		})
+	if err != nil {
+		return nil, missing
+	}
+	return list, ""
+}
+
+// decodeCalls leaves out the invalid calls of a list.
+func decodeCalls(list *whatifpb.CallList, region string) (calls []Call) {
+	for _, c := range list.GetCalls()[:min(len(list.GetCalls()), maxCalls)] {
+		service, err := catalog.ParseServiceName(c.GetService())
+		kind := signals.Kind(c.GetKind())
+		knownKind := kind == signals.Federated || kind == signals.Local || kind == signals.External
+		validGateway := c.GetGateway() == "" || catalog.ValidateLabel("gateway", c.GetGateway()) == nil
+		if err == nil && knownKind && validGateway && len(c.GetCaller()) <= maxCallerBytes {
+			calls = append(calls, Call{Caller: c.GetCaller(), Region: region, Service: service, Kind: kind, Gateway: c.GetGateway()})
+		}
+	}
+	return calls
+}
+
+// callSource lets check follow a failure to the service that causes it.
+type callSource struct{ exchange *Exchange }
+
+// Examine implements [feature.Snapshot]. It finds nothing by itself.
+func (callSource) Examine(*feature.Facts) []feature.Examination { return nil }
+
+// Calls implements [health.CallSource].
+func (s callSource) Calls(ctx context.Context) health.Calls {
+	g := s.exchange.Graph(ctx)
+	callees := map[catalog.ServiceName][]health.Destination{}
+	for _, e := range g.Edges {
+		callees[e.From] = append(callees[e.From], health.Destination{Name: e.To, External: e.Kind == signals.External})
+	}
+	servicesOf := func(caller string) []catalog.ServiceName {
+		id, _ := catalog.SPIFFEID(s.exchange.TrustDomain, caller) // an invalid one serves nothing
+		return g.NamesOf(id)
+	}
+	return health.Calls{Callees: callees, ServicesOf: servicesOf}
+}

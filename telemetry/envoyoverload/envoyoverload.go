@@ -1,0 +1,85 @@
+// Package envoyoverload tells check which sidecars and gateways have just reported that they are overloaded. Package acceptqueue
+// describes how an Envoy behaves then, and how its report shows it.
+package envoyoverload
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/signals"
+)
+
+var codeEnvoyOverloaded = problem.Declare("envoy-overloaded", problem.Warning, "Sidecar or gateway is overloaded",
+	"New connections reach a sidecar or a gateway [faster than its CPU serves them](envoy.md#overload), so they wait or fail.")
+
+const (
+	// listedFor lasts until an Envoy's next report, even if that is somewhat late.
+	listedFor = signals.ReportInterval + 2*time.Second
+	// maxListed limits the table. Further Envoys are not reported.
+	maxListed = 1000
+)
+
+// Envoy is the sender of a report.
+type Envoy struct {
+	// Identity is its SPIFFE ID.
+	Identity string
+	Address  netip.Addr
+}
+
+// Table has the overloaded Envoys that report to one replica. The zero value is empty, and safe for concurrent use.
+type Table struct {
+	mu           sync.Mutex
+	lastReported map[Envoy]time.Time
+}
+
+// Note records that an Envoy has reported an overload.
+func (t *Table) Note(e Envoy, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.lastReported == nil {
+		t.lastReported = map[Envoy]time.Time{}
+	}
+	t.dropExpired(now)
+	if _, listed := t.lastReported[e]; listed || len(t.lastReported) < maxListed {
+		t.lastReported[e] = now
+	}
+}
+
+func (t *Table) dropExpired(now time.Time) {
+	maps.DeleteFunc(t.lastReported, func(_ Envoy, at time.Time) bool { return now.Sub(at) > listedFor })
+}
+
+func (t *Table) current(now time.Time) []Envoy {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.dropExpired(now)
+	return slices.SortedFunc(maps.Keys(t.lastReported), func(a, b Envoy) int {
+		return cmp.Or(cmp.Compare(a.Identity, b.Identity), a.Address.Compare(b.Address))
+	})
+}
+
+// Examine implements [feature.Snapshot]. The problem is only a warning, because any workload can lie in its reports.
+func (t *Table) Examine(facts *feature.Facts) []feature.Examination {
+	e := feature.Examination{Name: "load of sidecars and gateways", Area: feature.Clients, Skipped: true}
+	workloads := feature.Workloads{Facts: facts}
+	for _, envoy := range t.current(facts.Now) {
+		e.Problems = append(e.Problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     codeEnvoyOverloaded,
+			Subject:  fmt.Sprintf("Envoy of workload %s at %s", envoy.Identity, envoy.Address),
+			Expected: "it serves new connections as fast as they arrive",
+			Found:    "new connections wait in its queue; open connections go on, but slowly",
+			Action: "a burst after a failover or a restart ends by itself; if this lasts, give that Envoy more CPU, " +
+				"run more of them, or let the callers reuse their connections",
+			Affects: workloads.Scope(envoy.Identity, envoy.Address),
+		})
+	}
+	return []feature.Examination{e}
+}
