@@ -83,6 +83,9 @@ e2e: ## SUITE='mesh xds': these folders of test, or other packages as ./path; FU
 	$(if $(FEDERATOR_BINARY),@echo "testing $(FEDERATOR_BINARY) because FEDERATOR_BINARY is set")
 	FEDERATOR_SUITES=$(if $(FULL),full) $(GO_TEST) -tags e2e -count=1 $(SUITE_FOLDERS) $(TESTFLAGS)
 
+fixture: ## writes what this release stores to test/stored/testdata; needs root on Linux
+	@$(MAKE) --no-print-directory e2e SUITE=stored RUN=TestGenerateFixture TESTFLAGS='-v -update $(FIXTURE_FLAGS)'
+
 lint: ## gofmt, vet and staticcheck, on all code
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { printf 'not formatted, run gofmt -w on:\n%s\n' "$$unformatted"; exit 1; }
 	go vet -tags e2e ./...

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// ofOtherTargets matches the tests that make lab, soak, bench-consul and bench-report select, and TestMain.
-var ofOtherTargets = regexp.MustCompile(`^Test(FederatorKeepsItsPromises|Soak$|ComparisonWithConsul$|Performance|Main$)`)
+// ofOtherTargets matches the tests that make fixture, lab, soak, bench-consul and bench-report select, and TestMain.
+var ofOtherTargets = regexp.MustCompile(`^Test(FederatorKeepsItsPromises|Soak$|ComparisonWithConsul$|Performance|GenerateFixture$|Main$)`)
 
 var testFunction = regexp.MustCompile(`(?m)^func (Test\w*)\(`)
 

@@ -1,0 +1,5 @@
+kind: ExportRule
+name: payments
+spec:
+  services: [payments/*]
+  clusters: [west-1, region:east]
