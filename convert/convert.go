@@ -6,8 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source/file"
 )
 
@@ -68,7 +67,7 @@ func (c *conversion) run(tool string, data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := yamlinput.CheckSize(data); err != nil {
+	if err := yamlfile.CheckSize(data); err != nil {
 		return nil, err
 	}
 	if c.input, err = (&parser{fold: tool == "consul"}).parse(data); err != nil {
@@ -91,7 +90,7 @@ func (c *conversion) run(tool string, data []byte) ([]byte, error) {
 // normalize removes byte order marks, which concatenated files have at the start of any
 // line, and converts Windows line ends.
 func normalize(data []byte) ([]byte, error) {
-	if problem := strictyaml.Unreadable(data); problem != "" {
+	if problem := yamlfile.Unreadable(data); problem != "" {
 		return nil, errors.New(problem)
 	}
 	return []byte(strings.NewReplacer("\r\n", "\n", "\ufeff", "").Replace(string(data))), nil

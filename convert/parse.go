@@ -14,8 +14,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/token"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // maxDepth limits the nesting of the input.
@@ -55,7 +54,7 @@ func withCause(err error, data []byte) error {
 	if err == nil {
 		return nil
 	}
-	if causes := strictyaml.Explained(data, nil); len(causes) > 0 {
+	if causes := yamlfile.Explained(data, nil); len(causes) > 0 {
 		return fmt.Errorf("%w; line %d: %s", err, causes[0].Line, causes[0].Reason)
 	}
 	return err
@@ -144,7 +143,7 @@ func (p *parser) jsonValue(r *jsonReader, parent *value, key string) error {
 }
 
 func (p *parser) yaml(data []byte) (*value, error) {
-	decoder := yamlinput.NewDecoder(data)
+	decoder := yamlfile.NewDecoder(data)
 	root := &value{shape: listShape}
 	for {
 		document, err := decoder.Next()

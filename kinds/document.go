@@ -8,13 +8,13 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source/file"
 )
 
 // Document is a YAML document that is being read. Its reader collects the mistakes.
 type Document struct {
-	*strictyaml.Reader
+	*yamlfile.Reader
 	// Name is NAME or NAMESPACE/NAME. [Declaration.Read] may change it.
 	Name string
 	// Spec is the value of "spec".
@@ -31,21 +31,21 @@ type Document struct {
 	cluster   string
 	namespace string // for an object that names none
 	shortForm bool
-	warnings  []strictyaml.Mistake
+	warnings  []yamlfile.Mistake
 }
 
 // ignore accepts a field that Kubernetes uses and federator does not store.
-func ignore(name string) strictyaml.Field {
-	return strictyaml.Optional(name, func(*yaml.Node, string) {})
+func ignore(name string) yamlfile.Field {
+	return yamlfile.Optional(name, func(*yaml.Node, string) {})
 }
 
 // readHeader reads everything but the content of the spec.
 func (d *Document) readHeader(root *yaml.Node) {
-	fields := []strictyaml.Field{ignore("kind"), strictyaml.Required("spec", func(n *yaml.Node, _ string) { d.Spec = n })}
+	fields := []yamlfile.Field{ignore("kind"), yamlfile.Required("spec", func(n *yaml.Node, _ string) { d.Spec = n })}
 	if d.shortForm {
-		fields = append(fields, strictyaml.Required("name", d.readName))
+		fields = append(fields, yamlfile.Required("name", d.readName))
 	} else {
-		fields = append(fields, ignore("apiVersion"), ignore("status"), strictyaml.Required("metadata", d.readMetadata))
+		fields = append(fields, ignore("apiVersion"), ignore("status"), yamlfile.Required("metadata", d.readMetadata))
 	}
 	d.Fields(root, "", fields)
 	if !d.OK() {
@@ -62,7 +62,7 @@ func (d *Document) readHeader(root *yaml.Node) {
 // useDefaultNamespace completes a name without a namespace. The global object keeps its name, unless
 // it is for one service.
 func (d *Document) useDefaultNamespace() {
-	global := d.Name == d.kind.GlobalName && strictyaml.ValueOf(d.Spec, "service") == nil
+	global := d.Name == d.kind.GlobalName && yamlfile.ValueOf(d.Spec, "service") == nil
 	if d.kind.Namespaced && d.namespace != "" && !global && !strings.Contains(d.Name, "/") {
 		d.Name = d.namespace + "/" + d.Name
 	}
@@ -71,10 +71,10 @@ func (d *Document) useDefaultNamespace() {
 func (d *Document) readName(n *yaml.Node, at string) { d.Name, d.nameNode = d.Text(n, at), n }
 
 func (d *Document) readMetadata(n *yaml.Node, at string) {
-	fields := []strictyaml.Field{
-		strictyaml.Required("name", d.readName),
-		strictyaml.Optional("namespace", func(n *yaml.Node, at string) {
-			if d.namespace != "" && n.Kind == yaml.ScalarNode && (n.Value == "" || strictyaml.IsNull(n)) {
+	fields := []yamlfile.Field{
+		yamlfile.Required("name", d.readName),
+		yamlfile.Optional("namespace", func(n *yaml.Node, at string) {
+			if d.namespace != "" && n.Kind == yaml.ScalarNode && (n.Value == "" || yamlfile.IsNull(n)) {
 				return
 			}
 			d.Name = d.Text(n, at) + "/" + d.Name
@@ -82,13 +82,13 @@ func (d *Document) readMetadata(n *yaml.Node, at string) {
 				d.Fail(n, "%s: a %s has no namespace; remove this field", at, d.kind.Name)
 			}
 		}),
-		strictyaml.Optional("annotations", func(n *yaml.Node, _ string) { d.Annotations = n }),
+		yamlfile.Optional("annotations", func(n *yaml.Node, _ string) { d.Annotations = n }),
 		ignore("labels"), ignore("creationTimestamp"), ignore("finalizers"), ignore("generation"),
 		ignore("managedFields"), ignore("ownerReferences"), ignore("resourceVersion"), ignore("uid"),
 		ignore("deletionGracePeriodSeconds"), ignore("deletionTimestamp"), ignore("generateName"), ignore("selfLink"),
 	}
 	if d.kind.PerCluster {
-		fields = append(fields, strictyaml.Optional("cluster", func(n *yaml.Node, at string) {
+		fields = append(fields, yamlfile.Optional("cluster", func(n *yaml.Node, at string) {
 			d.cluster = d.Text(n, at)
 			if d.cluster == "" {
 				d.warnAt(n, at+" is empty, so its default applies; give it a value, or remove it")
@@ -104,25 +104,25 @@ func (d *Document) readMetadata(n *yaml.Node, at string) {
 
 func (d *Document) require(fields []string) {
 	for _, field := range fields {
-		if d.Spec.Kind == yaml.MappingNode && strictyaml.ValueOf(d.Spec, field) == nil {
+		if d.Spec.Kind == yaml.MappingNode && yamlfile.ValueOf(d.Spec, field) == nil {
 			d.Fail(d.Spec, "spec.%s: expected a value, found none", field)
 		}
 	}
 }
 
-// LongText reads a string that may be longer than [strictyaml.MaxText], such as a certificate.
+// LongText reads a string that may be longer than [yamlfile.MaxText], such as a certificate.
 func (d *Document) LongText(n *yaml.Node, at string) string {
-	if n.Kind != yaml.ScalarNode || strictyaml.IsNull(n) {
-		d.Fail(n, "%s: expected text, found %s", at, strictyaml.Describe(n))
+	if n.Kind != yaml.ScalarNode || yamlfile.IsNull(n) {
+		d.Fail(n, "%s: expected text, found %s", at, yamlfile.Describe(n))
 	}
 	return n.Value
 }
 
 // DecodeWithLongTexts decodes the spec, and hides those of the nodes from the decoder that are longer than
-// [strictyaml.MaxText]. The caller then takes their values from the nodes.
+// [yamlfile.MaxText]. The caller then takes their values from the nodes.
 func (d *Document) DecodeWithLongTexts(into any, nodes []*yaml.Node) {
 	for _, n := range nodes {
-		if text := n.Value; len(text) > strictyaml.MaxText {
+		if text := n.Value; len(text) > yamlfile.MaxText {
 			n.Value = "long text"
 			defer func() { n.Value = text }()
 		}
@@ -156,8 +156,8 @@ func (d *Document) warnOfLimitations(l traffic.Limitations) {
 }
 
 func (d *Document) warnAt(n *yaml.Node, warning string) {
-	if len(d.warnings) < strictyaml.MaxErrors {
-		d.warnings = append(d.warnings, strictyaml.Mistake{Line: n.Line, Reason: d.kind.Ref(d.Name) + ": " + warning})
+	if len(d.warnings) < yamlfile.MaxErrors {
+		d.warnings = append(d.warnings, yamlfile.Mistake{Line: n.Line, Reason: d.kind.Ref(d.Name) + ": " + warning})
 	}
 }
 
@@ -173,12 +173,12 @@ func (d *Document) nodeOf(err error) *yaml.Node {
 // the first entry that has it.
 func Locate(n *yaml.Node, path []string) *yaml.Node {
 	for _, step := range path {
-		next := strictyaml.ValueOf(n, step)
+		next := yamlfile.ValueOf(n, step)
 		if i, err := strconv.Atoi(step); err == nil && n.Kind == yaml.SequenceNode && i >= 0 && i < len(n.Content) {
 			next = n.Content[i]
 		}
 		for i := 0; next == nil && n.Kind == yaml.SequenceNode && i < len(n.Content); i++ {
-			next = strictyaml.ValueOf(n.Content[i], step)
+			next = yamlfile.ValueOf(n.Content[i], step)
 		}
 		if next == nil {
 			break

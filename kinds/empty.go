@@ -6,11 +6,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // IsBlank reports whether a key has no value at all, as a template leaves it for a missing input.
-func IsBlank(n *yaml.Node) bool { return strictyaml.IsNull(n) && n.Value == "" }
+func IsBlank(n *yaml.Node) bool { return yamlfile.IsNull(n) && n.Value == "" }
 
 // isEmpty reports whether a field may have been meant to have a value. An explicit null is how
 // generated files leave a field out.
@@ -21,7 +21,7 @@ func isEmpty(key string, n *yaml.Node) bool {
 	case "http", "https", "tcp", "grpc": // the key alone selects the type of a health check
 		return false
 	case "weight":
-		return strictyaml.IsNull(n)
+		return yamlfile.IsNull(n)
 	}
 	return n.Kind == yaml.ScalarNode && n.Value == "" || n.Kind == yaml.SequenceNode && len(n.Content) == 0
 }

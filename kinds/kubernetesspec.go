@@ -7,8 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // DecodeKubernetes reads the spec into a type of a Kubernetes API. As in an API server, a null is an
@@ -44,10 +43,10 @@ func (d *Document) kubernetesValue(n *yaml.Node, at string, to reflect.Value) {
 	case reflect.Bool:
 		to.SetBool(d.Bool(n, at))
 	default:
-		number, ok := yamlinput.WholeNumber(n.Value)
+		number, ok := yamlfile.WholeNumber(n.Value)
 		switch {
 		case n.Kind != yaml.ScalarNode || !ok || number < math.MinInt32 || number > math.MaxInt32:
-			d.Fail(n, "%s: expected a whole number up to %d, found %s", at, math.MaxInt32, strictyaml.Describe(n))
+			d.Fail(n, "%s: expected a whole number up to %d, found %s", at, math.MaxInt32, yamlfile.Describe(n))
 		case to.CanInt():
 			to.SetInt(number)
 		case to.CanUint():
@@ -56,17 +55,17 @@ func (d *Document) kubernetesValue(n *yaml.Node, at string, to reflect.Value) {
 	}
 }
 
-func (d *Document) kubernetesFields(to reflect.Value) (fields []strictyaml.Field) {
+func (d *Document) kubernetesFields(to reflect.Value) (fields []yamlfile.Field) {
 	for i := range to.NumField() {
 		name, options, _ := strings.Cut(to.Type().Field(i).Tag.Get("json"), ",")
 		switch {
 		case name == "":
 			fields = append(fields, d.kubernetesFields(to.Field(i))...)
 		case options == "":
-			fields = append(fields, strictyaml.Required(name, func(n *yaml.Node, at string) { d.kubernetesValue(n, at, to.Field(i)) }))
+			fields = append(fields, yamlfile.Required(name, func(n *yaml.Node, at string) { d.kubernetesValue(n, at, to.Field(i)) }))
 		default:
-			fields = append(fields, strictyaml.Optional(name, func(n *yaml.Node, at string) {
-				if !strictyaml.IsNull(n) || name == "weight" && IsBlank(n) {
+			fields = append(fields, yamlfile.Optional(name, func(n *yaml.Node, at string) {
+				if !yamlfile.IsNull(n) || name == "weight" && IsBlank(n) {
 					d.kubernetesValue(n, at, to.Field(i))
 				}
 			}))

@@ -13,8 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source/file"
 )
 
@@ -75,7 +74,7 @@ type input struct {
 	path     string
 	data     []byte
 	readFile file.ReadFile
-	mistakes []strictyaml.Mistake
+	mistakes []yamlfile.Mistake
 	// skipGateways is true if the objects for Gateways are left to Kubernetes.
 	skipGateways bool
 }
@@ -83,7 +82,7 @@ type input struct {
 // Load adds the objects of a file. readFile reads the files that it refers to, such as the caFile
 // of a health check.
 func (l *Loader) Load(path string, data []byte, readFile file.ReadFile) {
-	in := input{Loader: l, path: path, data: strictyaml.UnescapeSlashes(data), readFile: readFile}
+	in := input{Loader: l, path: path, data: yamlfile.UnescapeSlashes(data), readFile: readFile}
 	roots := in.parse()
 	in.skipGateways = l.SkipOthers && !slices.ContainsFunc(roots, hasOwnGateway)
 	for _, root := range roots {
@@ -97,7 +96,7 @@ func (l *Loader) Load(path string, data []byte, readFile file.ReadFile) {
 		}
 	}
 	if len(in.mistakes) > 0 && len(roots) > 0 {
-		in.mistakes = strictyaml.Explained(data, in.mistakes)
+		in.mistakes = yamlfile.Explained(data, in.mistakes)
 	}
 	for _, m := range in.mistakes {
 		l.Errors = append(l.Errors, Problem{path, m.Line, m.Reason})
@@ -105,7 +104,7 @@ func (l *Loader) Load(path string, data []byte, readFile file.ReadFile) {
 }
 
 func (in *input) fail(line int, format string, args ...any) {
-	in.mistakes = append(in.mistakes, strictyaml.Mistake{Line: line, Reason: fmt.Sprintf(format, args...)})
+	in.mistakes = append(in.mistakes, yamlfile.Mistake{Line: line, Reason: fmt.Sprintf(format, args...)})
 }
 
 var syntaxError = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
@@ -116,26 +115,26 @@ func (in *input) parse() (roots []*yaml.Node) {
 		in.fail(0, "the file is larger than %d bytes; split it", MaxBytes)
 		return nil
 	}
-	for decoder := yamlinput.NewDecoder(in.data); ; {
+	for decoder := yamlfile.NewDecoder(in.data); ; {
 		switch doc, err := decoder.Next(); {
 		case errors.Is(err, io.EOF):
 			return roots
 		case err != nil:
 			in.notYAML(err)
 			return nil
-		case len(doc.Content) == 1 && !strictyaml.IsNull(doc.Content[0]):
+		case len(doc.Content) == 1 && !yamlfile.IsNull(doc.Content[0]):
 			roots = append(roots, doc.Content[0])
 		}
 	}
 }
 
 func (in *input) notYAML(err error) {
-	if refused, ok := errors.AsType[*yamlinput.Error](err); ok {
+	if refused, ok := errors.AsType[*yamlfile.Error](err); ok {
 		in.fail(refused.Line, "%s", refused.Reason)
 		return
 	}
 	readable := bytes.HasPrefix(in.data, []byte("\xff\xfe")) || bytes.HasPrefix(in.data, []byte("\xfe\xff")) // UTF-16
-	if in.mistakes = strictyaml.Explained(in.data, nil); len(in.mistakes) > 0 && !readable {
+	if in.mistakes = yamlfile.Explained(in.data, nil); len(in.mistakes) > 0 && !readable {
 		return
 	}
 	in.mistakes = nil
@@ -155,7 +154,7 @@ func (in *input) documentOrList(root *yaml.Node) {
 		return
 	}
 	for _, item := range items {
-		if len(in.mistakes) < maxErrors && !strictyaml.IsNull(item) {
+		if len(in.mistakes) < maxErrors && !yamlfile.IsNull(item) {
 			in.documentOrList(item)
 		}
 	}
@@ -163,7 +162,7 @@ func (in *input) documentOrList(root *yaml.Node) {
 
 func (in *input) document(root *yaml.Node) {
 	if in.SkipOthers && in.Kinds.isForKubernetes(root) || in.skipsIngressObject(root) {
-		in.skip(strictyaml.ValueOf(root, "kind").Value + " (" + strictyaml.ValueOf(root, "apiVersion").Value + ")")
+		in.skip(yamlfile.ValueOf(root, "kind").Value + " (" + yamlfile.ValueOf(root, "apiVersion").Value + ")")
 		return
 	}
 	kind, shortForm := in.kindOf(root)
@@ -175,7 +174,7 @@ func (in *input) document(root *yaml.Node) {
 		return
 	}
 	d := &Document{
-		Reader:     strictyaml.NewReader(strictyaml.MaxErrors),
+		Reader:     yamlfile.NewReader(yamlfile.MaxErrors),
 		kind:       kind,
 		shortForm:  shortForm,
 		namespace:  in.Namespace,
@@ -203,7 +202,7 @@ func (in *input) document(root *yaml.Node) {
 // endedIn returns [Object.Ended] for a document that "federator get" or "kubectl get" has printed.
 func endedIn(kind *Kind, root *yaml.Node) string {
 	for _, field := range []string{"reason", "phase"} {
-		if n := strictyaml.ValueOf(strictyaml.ValueOf(root, "status"), field); n != nil && kind.codec.hasEnded(n.Value) {
+		if n := yamlfile.ValueOf(yamlfile.ValueOf(root, "status"), field); n != nil && kind.codec.hasEnded(n.Value) {
 			return n.Value
 		}
 	}
@@ -212,16 +211,16 @@ func endedIn(kind *Kind, root *yaml.Node) string {
 
 // kindOf returns the kind of a document, or records why it has none.
 func (in *input) kindOf(root *yaml.Node) (kind *Kind, shortForm bool) {
-	name, version := strictyaml.ValueOf(root, "kind"), strictyaml.ValueOf(root, "apiVersion")
+	name, version := yamlfile.ValueOf(root, "kind"), yamlfile.ValueOf(root, "apiVersion")
 	if name == nil {
-		found := strictyaml.Describe(root)
+		found := yamlfile.Describe(root)
 		if root.Kind == yaml.MappingNode {
 			found = "no kind"
 		}
 		in.fail(root.Line, "expected an object with apiVersion, kind, metadata and spec, found %s", found)
 		return nil, false
 	}
-	if version == nil && strictyaml.ValueOf(root, "metadata") == nil {
+	if version == nil && yamlfile.ValueOf(root, "metadata") == nil {
 		if kind := in.Kinds.find(func(k *Kind) bool { return k.ShortForm != "" && k.ShortForm == name.Value }); kind != nil {
 			return kind, true
 		}
@@ -232,11 +231,11 @@ func (in *input) kindOf(root *yaml.Node) (kind *Kind, shortForm bool) {
 	}
 	switch kind = in.Kinds.Named(name.Value); {
 	case kind == nil:
-		in.fail(name.Line, "kind: %s%s", in.Kinds.unknownKind(name.Value, strictyaml.Describe(name)), advice)
+		in.fail(name.Line, "kind: %s%s", in.Kinds.unknownKind(name.Value, yamlfile.Describe(name)), advice)
 	case version == nil:
 		in.fail(root.Line, "apiVersion: expected %s, found none", kind.APIVersion)
 	case version.Value != kind.APIVersion && !slices.Contains(kind.OlderAPIVersions, version.Value):
-		in.fail(version.Line, "apiVersion: expected %s, found %s%s", kind.APIVersion, strictyaml.Describe(version), advice)
+		in.fail(version.Line, "apiVersion: expected %s, found %s%s", kind.APIVersion, yamlfile.Describe(version), advice)
 	default:
 		return kind, false
 	}
@@ -260,7 +259,7 @@ func (in *input) add(o Object, spec any) (_ Object, added bool) {
 	case repeated:
 		in.fail(o.Line, "%s is defined twice; the first definition is at %s:%d", o, first.File, first.Line)
 	case o.Kind.PerCluster && in.Cluster != "" && o.Cluster != in.Cluster:
-		in.fail(o.Line, "%s: metadata.cluster is %q, but --cluster is %q", o, strictyaml.Clip(o.Cluster), in.Cluster)
+		in.fail(o.Line, "%s: metadata.cluster is %q, but --cluster is %q", o, yamlfile.Clip(o.Cluster), in.Cluster)
 	case hasNamespace && in.Namespace != "" && namespace != in.Namespace:
 		in.fail(o.Line, "%s is in the namespace %q, but --namespace is %q", o, namespace, in.Namespace)
 	case !o.Kind.PerCluster && len(o.Spec) > o.Kind.MaxSpec:

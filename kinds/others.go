@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // skipAdvice ends the mistake for an object that [Loader.SkipOthers] would skip.
@@ -23,7 +23,7 @@ func groupOf(apiVersion string) string {
 // the kinds of other projects that have the name of one of ours, such as Argo's Rollout. What looks
 // like a misspelling of one of our kinds is not for Kubernetes, so that it is never skipped.
 func (r Registry) isForKubernetes(root *yaml.Node) bool {
-	name, version := strictyaml.ValueOf(root, "kind"), strictyaml.ValueOf(root, "apiVersion")
+	name, version := yamlfile.ValueOf(root, "kind"), yamlfile.ValueOf(root, "apiVersion")
 	if name == nil || version == nil || name.Value == "" || version.Value == "" {
 		return false
 	}
@@ -41,15 +41,15 @@ func (r Registry) isForKubernetes(root *yaml.Node) bool {
 // isForGateways reports whether a route has only Gateways as its parents, or a grant names no route
 // or no service. Such objects configure an ingress, and a chart often has them.
 func isForGateways(kind *Kind, root *yaml.Node) bool {
-	spec := strictyaml.ValueOf(root, "spec")
+	spec := yamlfile.ValueOf(root, "spec")
 	// allOf reports whether a list has entries, and whether the test holds for the kind of each.
 	allOf := func(field string, test func(kind string) bool) bool {
-		list := strictyaml.ValueOf(spec, field)
+		list := yamlfile.ValueOf(spec, field)
 		if list == nil || list.Kind != yaml.SequenceNode || len(list.Content) == 0 {
 			return false
 		}
 		return !slices.ContainsFunc(list.Content, func(entry *yaml.Node) bool {
-			named := strictyaml.ValueOf(entry, "kind")
+			named := yamlfile.ValueOf(entry, "kind")
 			return named != nil && !test(named.Value)
 		})
 	}
@@ -73,17 +73,17 @@ func hasOwnGateway(root *yaml.Node) bool {
 	if items, isList := listItems(root); isList {
 		return slices.ContainsFunc(items, hasOwnGateway)
 	}
-	kind, spec := strictyaml.ValueOf(root, "kind"), strictyaml.ValueOf(root, "spec")
+	kind, spec := yamlfile.ValueOf(root, "kind"), yamlfile.ValueOf(root, "spec")
 	if kind == nil || spec == nil || traffic.Kind(kind.Value) != traffic.Gateway {
 		return false
 	}
-	class := strictyaml.ValueOf(spec, "gatewayClassName")
+	class := yamlfile.ValueOf(spec, "gatewayClassName")
 	return class != nil && class.Value == GatewayClass
 }
 
 // skipsIngressObject reports whether an object of a kind that only Gateways read is left to another controller.
 func (in *input) skipsIngressObject(root *yaml.Node) bool {
-	name, version := strictyaml.ValueOf(root, "kind"), strictyaml.ValueOf(root, "apiVersion")
+	name, version := yamlfile.ValueOf(root, "kind"), yamlfile.ValueOf(root, "apiVersion")
 	if !in.SkipOthers || name == nil || version == nil || groupOf(version.Value) != GatewayGroup {
 		return false
 	}
@@ -96,7 +96,7 @@ func (in *input) skipsIngressObject(root *yaml.Node) bool {
 // skip notes that an object is left to Kubernetes.
 func (in *input) skip(description string) {
 	in.Skipped++
-	description = strictyaml.Clip(description)
+	description = yamlfile.Clip(description)
 	const mostNamed = 20
 	if len(in.SkippedKinds) < mostNamed && !slices.Contains(in.SkippedKinds, description) {
 		in.SkippedKinds = append(in.SkippedKinds, description)
@@ -106,12 +106,12 @@ func (in *input) skip(description string) {
 // listItems returns the items of a List, or of the list of one kind such as an HTTPRouteList. An
 // item of the latter may leave its apiVersion and kind to the list.
 func listItems(root *yaml.Node) (items []*yaml.Node, isList bool) {
-	kind, list := strictyaml.ValueOf(root, "kind"), strictyaml.ValueOf(root, "items")
-	if kind == nil || list == nil || list.Kind != yaml.SequenceNode && !strictyaml.IsNull(list) {
+	kind, list := yamlfile.ValueOf(root, "kind"), yamlfile.ValueOf(root, "items")
+	if kind == nil || list == nil || list.Kind != yaml.SequenceNode && !yamlfile.IsNull(list) {
 		return nil, false
 	}
 	itemKind, isList := strings.CutSuffix(kind.Value, "List")
-	version := strictyaml.ValueOf(root, "apiVersion")
+	version := yamlfile.ValueOf(root, "apiVersion")
 	if !isList || itemKind == "" || version == nil {
 		return list.Content, isList
 	}
@@ -120,7 +120,7 @@ func listItems(root *yaml.Node) (items []*yaml.Node, isList bool) {
 	}
 	inherited := []*yaml.Node{text("apiVersion"), version, text("kind"), text(itemKind)}
 	for _, item := range list.Content {
-		if item.Kind == yaml.MappingNode && strictyaml.ValueOf(item, "kind") == nil && strictyaml.ValueOf(item, "apiVersion") == nil {
+		if item.Kind == yaml.MappingNode && yamlfile.ValueOf(item, "kind") == nil && yamlfile.ValueOf(item, "apiVersion") == nil {
 			item = new(*item)
 			item.Content = slices.Concat(inherited, item.Content)
 		}

@@ -7,27 +7,27 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source/file"
 )
 
 func isServicesFile(root *yaml.Node) bool {
-	return strictyaml.ValueOf(root, "kind") == nil && (strictyaml.ValueOf(root, "services") != nil || strictyaml.ValueOf(root, "clients") != nil)
+	return yamlfile.ValueOf(root, "kind") == nil && (yamlfile.ValueOf(root, "services") != nil || yamlfile.ValueOf(root, "clients") != nil)
 }
 
 // servicesFile adds a StaticService for each entry of a services file.
 func (in *input) servicesFile(root *yaml.Node) {
 	services, mistakes := parseServices(root, in.readFile)
 	in.mistakes = append(in.mistakes, mistakes...)
-	if clients := strictyaml.ValueOf(root, "clients"); clients != nil {
+	if clients := yamlfile.ValueOf(root, "clients"); clients != nil {
 		in.Warnings = append(in.Warnings, Problem{in.path, clients.Line, "clients is ignored: only an agent's own services file announces client networks"})
 	}
 	if len(services.Sets) == 0 {
 		return
 	}
 	lines := map[string]int{}
-	for _, entry := range strictyaml.ValueOf(root, "services").Content {
-		lines[strictyaml.ValueOf(entry, "name").Value] = entry.Line
+	for _, entry := range yamlfile.ValueOf(root, "services").Content {
+		lines[yamlfile.ValueOf(entry, "name").Value] = entry.Line
 	}
 	kind := in.Kinds.Named(KindStaticService)
 	for i := range services.Sets {
@@ -42,7 +42,7 @@ const inlineCA = "(the ca field)"
 // readService reads a spec as the only entry of a services file.
 func readService(d *Document) Service {
 	if d.Spec.Kind != yaml.MappingNode {
-		d.Fail(d.Spec, "spec: expected fields, found %s", strictyaml.Describe(d.Spec))
+		d.Fail(d.Spec, "spec: expected fields, found %s", yamlfile.Describe(d.Spec))
 	}
 	if !d.OK() {
 		return Service{}
@@ -74,7 +74,7 @@ func readService(d *Document) Service {
 // the value of that field. It changes copies, because an alias may share the nodes with other objects.
 func (d *Document) withCAFile() (fields []*yaml.Node, ca string) {
 	fields = slices.Clone(d.Spec.Content)
-	check := slices.Index(fields, strictyaml.ValueOf(d.Spec, "check"))
+	check := slices.Index(fields, yamlfile.ValueOf(d.Spec, "check"))
 	if check < 0 {
 		return fields, ""
 	}
@@ -101,7 +101,7 @@ func copyAt(nodes []*yaml.Node, i int) *yaml.Node {
 }
 
 // parseServices parses a node as a services file.
-func parseServices(root *yaml.Node, readFile file.ReadFile) (file.Services, []strictyaml.Mistake) {
+func parseServices(root *yaml.Node, readFile file.ReadFile) (file.Services, []yamlfile.Mistake) {
 	services, err := file.ParseNode(root, "", readFile)
 	var mistakes file.Mistakes
 	if err != nil && !errors.As(err, &mistakes) {

@@ -12,8 +12,7 @@ import (
 	yamlnode "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 const maxConfigBytes = 1 << 20
@@ -60,17 +59,17 @@ func ParseConfig(path string, b []byte) (Config, error) {
 
 // onlyDocument returns the one document of a file that is not empty, or nil if there is none.
 func onlyDocument(b []byte) (root *yamlnode.Node, err error) {
-	for decoder := yamlinput.NewDecoder(strictyaml.UnescapeSlashes(b)); ; {
+	for decoder := yamlfile.NewDecoder(yamlfile.UnescapeSlashes(b)); ; {
 		document, err := decoder.Next()
 		switch {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil:
-			if causes := strictyaml.Explained(b, nil); len(causes) > 0 {
-				return nil, strictyaml.Mistakes(causes)
+			if causes := yamlfile.Explained(b, nil); len(causes) > 0 {
+				return nil, yamlfile.Mistakes(causes)
 			}
 			return nil, err
-		case strictyaml.IsNull(document.Content[0]):
+		case yamlfile.IsNull(document.Content[0]):
 		case root != nil:
 			return nil, fmt.Errorf("line %d: expected one YAML document, found a second; remove the --- before it, and merge any repeated keys",
 				document.Content[0].Line)
@@ -91,9 +90,9 @@ func decodeConfig(root *yamlnode.Node) (c Config, err error) {
 
 // locateMistakes finds the lines of the errors in the mapping below some keys. decodeConfig reports neither a line nor more than
 // one error, so each entry is decoded again in a document of its own.
-func locateMistakes(mapping *yamlnode.Node, keys []*yamlnode.Node) (found strictyaml.Mistakes) {
+func locateMistakes(mapping *yamlnode.Node, keys []*yamlnode.Node) (found yamlfile.Mistakes) {
 	seen := map[string]bool{}
-	for i := 0; mapping.Kind == yamlnode.MappingNode && i < len(mapping.Content) && len(found) < strictyaml.MaxErrors; i += 2 {
+	for i := 0; mapping.Kind == yamlnode.MappingNode && i < len(mapping.Content) && len(found) < yamlfile.MaxErrors; i += 2 {
 		key, value := mapping.Content[i], mapping.Content[i+1]
 		path := append(keys[:len(keys):len(keys)], key)
 		err := decodeAt(path, value)
@@ -109,9 +108,9 @@ func locateMistakes(mapping *yamlnode.Node, keys []*yamlnode.Node) (found strict
 		if err != nil {
 			names := make([]string, len(path))
 			for i, k := range path {
-				names[i] = strictyaml.Clip(k.Value)
+				names[i] = yamlfile.Clip(k.Value)
 			}
-			found = append(found, strictyaml.Mistake{Line: key.Line, Reason: strings.Join(names, ".") + ": " + describeMistake(err, path, value)})
+			found = append(found, yamlfile.Mistake{Line: key.Line, Reason: strings.Join(names, ".") + ": " + describeMistake(err, path, value)})
 		}
 	}
 	return found
@@ -152,5 +151,5 @@ func describeMistake(err error, path []*yamlnode.Node, value *yamlnode.Node) str
 	default:
 		expected = "a whole number"
 	}
-	return "expected " + expected + ", found " + strictyaml.Describe(value)
+	return "expected " + expected + ", found " + yamlfile.Describe(value)
 }

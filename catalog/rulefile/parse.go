@@ -13,16 +13,16 @@ package rulefile
 
 import (
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // Named is one document of a file of export rules.
-type Named = strictyaml.Named[catalog.ExportRule]
+type Named = yamlfile.Named[catalog.ExportRule]
 
 // Parse returns the rules of a file in order. It fails if there is none, if two have the same name, or if one is invalid
 // (see [catalog.ValidateExportRule]). The error lists every problem, one per line.
 func Parse(data []byte) ([]Named, error) {
-	return strictyaml.Documents(data, strictyaml.Form[catalog.ExportRule]{
+	return yamlfile.Documents(data, yamlfile.Form[catalog.ExportRule]{
 		Kind: "ExportRule", One: "export rule", Many: "export rules",
 		Validate: catalog.ValidateExportRule, Required: []string{"services", "clusters"},
 	})

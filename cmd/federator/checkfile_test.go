@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // Each check command validates a file offline. A valid file passes, possibly with warnings, and an invalid file is a usage
@@ -67,9 +67,9 @@ func TestCheckFileNeedsNoAgent(t *testing.T) {
 	}
 }
 
-// The parser's error text lists only strictyaml.MaxErrors errors, but "services check" prints them all, as JSON and as text.
+// The parser's error text lists only yamlfile.MaxErrors errors, but "services check" prints them all, as JSON and as text.
 func TestCheckFilePrintsEveryError(t *testing.T) {
-	wantErrors := 2 * strictyaml.MaxErrors
+	wantErrors := 2 * yamlfile.MaxErrors
 	file := "services:\n" + strings.Repeat("- x\n", wantErrors) // each item is one error
 	out, _, code := runCLI(t, file, "services", "check", "-f", "-", "-o", "json")
 	var report cli.FileReport

@@ -12,8 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 const maxDepth = 64
@@ -72,7 +71,7 @@ func (c *conversion) read(files []File) error {
 func (c *conversion) readFile(f File) error {
 	// Concatenated files have a byte order mark at the start of any line.
 	data := bytes.ReplaceAll(f.Data, []byte("\n\ufeff"), []byte("\n"))
-	for decoder := yamlinput.NewDecoder(strictyaml.UnescapeSlashes(data)); ; {
+	for decoder := yamlfile.NewDecoder(yamlfile.UnescapeSlashes(data)); ; {
 		document, err := decoder.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -88,7 +87,7 @@ func (c *conversion) readFile(f File) error {
 
 // explain adds a likely cause that is hard to see.
 func explain(err error, data []byte) error {
-	if causes := strictyaml.Explained(data, nil); len(causes) > 0 {
+	if causes := yamlfile.Explained(data, nil); len(causes) > 0 {
 		return fmt.Errorf("%w; line %d: %s", err, causes[0].Line, causes[0].Reason)
 	}
 	return err
@@ -96,25 +95,25 @@ func explain(err error, data []byte) error {
 
 // readDocument reads an object or a list. The items of a list may leave their version and kind to it.
 func (c *conversion) readDocument(file string, document *yaml.Node, version, kind string) error {
-	if strictyaml.IsNull(document) {
+	if yamlfile.IsNull(document) {
 		return nil
 	}
 	if err := checkKeys(document); err != nil {
 		return err
 	}
 	textOf := func(n *yaml.Node, key string) string {
-		if value := strictyaml.ValueOf(n, key); value != nil && !strictyaml.IsNull(value) {
+		if value := yamlfile.ValueOf(n, key); value != nil && !yamlfile.IsNull(value) {
 			return value.Value
 		}
 		return ""
 	}
 	version = cmp.Or(textOf(document, "apiVersion"), version)
 	kind = cmp.Or(textOf(document, "kind"), kind)
-	items := strictyaml.ValueOf(document, "items")
+	items := yamlfile.ValueOf(document, "items")
 	if document.Kind == yaml.SequenceNode { // as jq prints .items
 		items = document
 	}
-	if items != nil && strictyaml.ValueOf(document, "spec") == nil {
+	if items != nil && yamlfile.ValueOf(document, "spec") == nil {
 		for _, item := range items.Content {
 			if err := c.readDocument(file, item, version, strings.TrimSuffix(kind, "List")); err != nil {
 				return err
@@ -122,7 +121,7 @@ func (c *conversion) readDocument(file string, document *yaml.Node, version, kin
 		}
 		return nil
 	}
-	metadata := strictyaml.ValueOf(document, "metadata")
+	metadata := yamlfile.ValueOf(document, "metadata")
 	group, _, _ := strings.Cut(version, "/")
 	s := &source{
 		file:     file,
@@ -140,7 +139,7 @@ func (c *conversion) readDocument(file string, document *yaml.Node, version, kin
 		return fmt.Errorf("line %d: expected an object with apiVersion and kind; leave out the files that have no objects", document.Line)
 	case !s.isIstio() && rowsOf(kind) != nil && !strings.Contains(group, "."):
 		return fmt.Errorf("line %d: apiVersion: expected a group of Istio and its version, found %.100q", document.Line, version)
-	case !s.isIstio() && (!isContext(s) || textOf(strictyaml.ValueOf(metadata, "labels"), originLabel) != ""):
+	case !s.isIstio() && (!isContext(s) || textOf(yamlfile.ValueOf(metadata, "labels"), originLabel) != ""):
 		return nil
 	case s.kind != operatorKind && s.isIstio() && (!traffic.IsSubdomain(s.name.Name) || !traffic.IsLabel(s.name.Namespace)):
 		return fmt.Errorf("line %d: metadata: expected a valid namespace and name, found %.100q", document.Line, s.name)
@@ -211,7 +210,7 @@ func (n *node) fill(value *yaml.Node, offset, depth int) error {
 		for i := 0; err == nil && i < len(value.Content); i++ {
 			err = add("", value.Content[i].Line, value.Content[i])
 		}
-	case !strictyaml.IsNull(value):
+	case !yamlfile.IsNull(value):
 		n.shape = scalarShape
 		n.scalar = value.Value
 	}

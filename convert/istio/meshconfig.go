@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 const meshConfigKind = "MeshConfig"
@@ -79,7 +79,7 @@ func (c *conversion) parseEmbedded(n *node) *node {
 	if n.isEmpty() {
 		return nil
 	}
-	document, err := yamlinput.NewDecoder([]byte(n.scalar)).Next()
+	document, err := yamlfile.NewDecoder([]byte(n.scalar)).Next()
 	if err == nil && len(document.Content) > 0 {
 		n.scalar = ""
 		err = n.fill(document.Content[0], n.line, 0)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // node is a value of the input, which records what became of it. Its methods accept a nil receiver, which stands for a
@@ -153,7 +153,7 @@ func (n *node) oneOf(values ...string) string {
 }
 
 func (n *node) flag() bool {
-	value, ok := yamlinput.Bool(n.text())
+	value, ok := yamlfile.Bool(n.text())
 	if !ok {
 		n.refuse("true or false")
 	}
@@ -162,7 +162,7 @@ func (n *node) flag() bool {
 
 // number returns a whole number that is not negative.
 func (n *node) number(most uint32) uint32 {
-	value, ok := yamlinput.WholeNumber(n.text())
+	value, ok := yamlfile.WholeNumber(n.text())
 	if !ok || value < 0 || value > int64(most) {
 		n.refuse(fmt.Sprint("a number from 0 to ", most))
 		return 0

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // Remark tells the user about one place of the input.
@@ -110,7 +110,7 @@ func (c *conversion) reportUnread(n *node, kind, field string) {
 func (c *conversion) reportField(n *node, row *Row) {
 	switch {
 	case n.expected != "" && n.shape == scalarShape:
-		c.report(n, "not converted: expected %s, found %q", n.expected, strictyaml.Clip(n.scalar))
+		c.report(n, "not converted: expected %s, found %q", n.expected, yamlfile.Clip(n.scalar))
 	case n.expected != "":
 		c.report(n, "not converted: expected %s", n.expected)
 	case row == nil:

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/pemfile"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/kinds"
 )
 
@@ -47,12 +47,12 @@ func Declaration() *kinds.Kind {
 }
 
 func readTrustDomain(d *kinds.Document) (t TrustDomain) {
-	d.Fields(d.Spec, "spec", []strictyaml.Field{
-		strictyaml.Optional("url", func(n *yaml.Node, at string) { t.URL = d.LongText(n, at) }),
-		strictyaml.Optional("endpointID", func(n *yaml.Node, at string) { t.EndpointID = d.Text(n, at) }),
-		strictyaml.Optional("workloads", func(n *yaml.Node, at string) { d.Decode(n, at, &t.Workloads) }),
-		strictyaml.Optional("webCA", func(n *yaml.Node, at string) { t.WebCA = d.LongText(n, at) }),
-		strictyaml.Optional("bundle", func(n *yaml.Node, at string) { t.Bundle = d.LongText(n, at) }),
+	d.Fields(d.Spec, "spec", []yamlfile.Field{
+		yamlfile.Optional("url", func(n *yaml.Node, at string) { t.URL = d.LongText(n, at) }),
+		yamlfile.Optional("endpointID", func(n *yaml.Node, at string) { t.EndpointID = d.Text(n, at) }),
+		yamlfile.Optional("workloads", func(n *yaml.Node, at string) { d.Decode(n, at, &t.Workloads) }),
+		yamlfile.Optional("webCA", func(n *yaml.Node, at string) { t.WebCA = d.LongText(n, at) }),
+		yamlfile.Optional("bundle", func(n *yaml.Node, at string) { t.Bundle = d.LongText(n, at) }),
 	})
 	return t
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/kinds"
 )
 
@@ -41,13 +41,13 @@ func readDocument(d *kinds.Document) (p Policy) {
 		return p
 	}
 	for _, key := range []string{"allow", "defaultDeny"} {
-		if n := strictyaml.ValueOf(d.Spec, key); n != nil && strictyaml.IsNull(n) && !p.DefaultDeny && p.Allow == nil {
+		if n := yamlfile.ValueOf(d.Spec, key); n != nil && yamlfile.IsNull(n) && !p.DefaultDeny && p.Allow == nil {
 			d.Fail(n, `spec.%s is empty, so the policy would allow everything; write "defaultDeny: true" to allow nothing, or delete the policy`, key)
 		}
 	}
 	for i := range p.Allow {
-		rule := strictyaml.ValueOf(d.Spec, "allow").Content[i]
-		if n := strictyaml.ValueOf(rule, "ports"); n != nil && kinds.IsBlank(n) {
+		rule := yamlfile.ValueOf(d.Spec, "allow").Content[i]
+		if n := yamlfile.ValueOf(rule, "ports"); n != nil && kinds.IsBlank(n) {
 			d.Fail(n, "spec.allow[%d].ports is empty, so the rule would allow every port; list the ports, or remove the key", i)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/kinds"
 )
 
@@ -54,7 +54,7 @@ func readAccessPolicy(d *kinds.Document) (p access.Policy) {
 	if d.Decode(d.Spec, "spec", &p); d.Annotations == nil || p.DryRun {
 		return p
 	}
-	if n := strictyaml.ValueOf(d.Annotations, access.IstioDryRunAnnotation); n != nil {
+	if n := yamlfile.ValueOf(d.Annotations, access.IstioDryRunAnnotation); n != nil {
 		if dryRun, err := strconv.ParseBool(n.Value); dryRun || err != nil {
 			d.Fail(n, `metadata.annotations: %s is not stored, so the policy would be enforced; set "dryRun: true" in the spec, or remove the annotation`, access.IstioDryRunAnnotation)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 const fileWithEveryField = `# policies of the shop
@@ -300,18 +300,18 @@ spec:
 
 func TestParsePoliciesLimitsSize(t *testing.T) {
 	var many strings.Builder
-	for i := range strictyaml.MaxDocuments + 1 {
+	for i := range yamlfile.MaxDocuments + 1 {
 		fmt.Fprintf(&many, "---\nkind: Policy\nname: shop/s%d\nspec: {}\n", i)
 	}
 	for name, tt := range map[string]struct{ file, want string }{
-		"size":      {file: strings.Repeat("#", strictyaml.MaxBytes+1), want: "expected at most 1048576 bytes"},
+		"size":      {file: strings.Repeat("#", yamlfile.MaxBytes+1), want: "expected at most 1048576 bytes"},
 		"documents": {file: many.String(), want: "expected at most 1000 documents"},
 		"weights": {
 			file: "kind: Policy\nname: default\nspec: {weights: {" + strings.Join(numbers(60_000), "_: 1, ") + "_: 1}}",
 			want: "and 59901 more mistakes", // 60,000 invalid names and the size of the map, less the 100 that are shown
 		},
 		"mistakes": {
-			file: "kind: Policy\nname: default\nspec: {" + strings.Join(numbers(strictyaml.MaxErrors+5), ": 1, ") + ": 1}",
+			file: "kind: Policy\nname: default\nspec: {" + strings.Join(numbers(yamlfile.MaxErrors+5), ": 1, ") + ": 1}",
 			want: "and 5 more mistakes",
 		},
 	} {

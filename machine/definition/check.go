@@ -11,8 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // Shell runs a command that is given as one line.
@@ -31,7 +30,7 @@ func defaultTiming() catalog.Check {
 
 func (r *reader) check(n *yaml.Node, at string, ports []catalog.Port) Check {
 	kinds := slices.DeleteFunc([]string{"http", "https", "tcp", "grpc", "command", "ttl"},
-		func(kind string) bool { return strictyaml.ValueOf(n, kind) == nil })
+		func(kind string) bool { return yamlfile.ValueOf(n, kind) == nil })
 	switch {
 	case len(kinds) != 1:
 		r.Fail(n, "%s: expected exactly one of the fields http, https, tcp, grpc, command and ttl, found %d", at, len(kinds))
@@ -60,13 +59,13 @@ func (r *reader) networkCheck(n *yaml.Node, at, kind string, ports []catalog.Por
 	request, address := without(request, "address")
 	c.Check = r.asServicesCheck(with(timing, kind, request), at)
 	if address != nil {
-		c.Address = strictyaml.Parsed(r.Reader, address, at+"."+kind+".address", parseCheckAddress)
+		c.Address = yamlfile.Parsed(r.Reader, address, at+"."+kind+".address", parseCheckAddress)
 	}
 	first, hasTCP := firstTCP(ports)
 	switch {
 	case len(ports) == 0: // the mistake in the ports is reported
 	case port != nil:
-		c.Number = strictyaml.Parsed(r.Reader, port, at+"."+kind+".port", func(s string) (uint16, error) { return portNumber(s, ports) })
+		c.Number = yamlfile.Parsed(r.Reader, port, at+"."+kind+".port", func(s string) (uint16, error) { return portNumber(s, ports) })
 	case hasTCP:
 		c.Number = first.Number
 	default:
@@ -95,10 +94,10 @@ func portNumber(s string, ports []catalog.Port) (uint16, error) {
 	if i := slices.IndexFunc(ports, func(p catalog.Port) bool { return p.Name == s && p.Protocol == catalog.TCP }); i >= 0 {
 		return ports[i].Number, nil
 	}
-	if number, ok := yamlinput.WholeNumber(s); ok && number >= 1 && number <= 65535 {
+	if number, ok := yamlfile.WholeNumber(s); ok && number >= 1 && number <= 65535 {
 		return uint16(number), nil
 	}
-	return 0, fmt.Errorf("check port %q: expected the name of a TCP port of the service, or a number from 1 to 65535", strictyaml.Clip(s))
+	return 0, fmt.Errorf("check port %q: expected the name of a TCP port of the service, or a number from 1 to 65535", yamlfile.Clip(s))
 }
 
 func (r *reader) commandCheck(n *yaml.Node, at string) Check {
@@ -127,9 +126,9 @@ func (r *reader) commandCheck(n *yaml.Node, at string) Check {
 func (r *reader) ttlCheck(n *yaml.Node, at string) Check {
 	// The TTL already tolerates a late renewal, so the first result counts.
 	c := Check{Check: catalog.Check{Interval: MinTTL / 4, HealthyThreshold: 1, UnhealthyThreshold: 1}}
-	found := r.Fields(n, at, []strictyaml.Field{
-		strictyaml.Required("ttl", func(n *yaml.Node, at string) { c.TTL = strictyaml.Parsed(r.Reader, n, at, parseTTL) }),
-		strictyaml.Optional("file", func(n *yaml.Node, at string) { c.File = strictyaml.Parsed(r.Reader, n, at, parseTTLFile) }),
+	found := r.Fields(n, at, []yamlfile.Field{
+		yamlfile.Required("ttl", func(n *yaml.Node, at string) { c.TTL = yamlfile.Parsed(r.Reader, n, at, parseTTL) }),
+		yamlfile.Optional("file", func(n *yaml.Node, at string) { c.File = yamlfile.Parsed(r.Reader, n, at, parseTTLFile) }),
 	})
 	if found["file"] == nil && !r.ProvidesTTLFile {
 		r.Fail(n, "%s: a TTL check needs the file that the program touches to renew it, such as /run/shop/alive", at)
@@ -140,14 +139,14 @@ func (r *reader) ttlCheck(n *yaml.Node, at string) Check {
 func parseTTL(s string) (time.Duration, error) {
 	d, err := time.ParseDuration(s)
 	if err != nil || d < MinTTL || d > MaxTTL {
-		return 0, fmt.Errorf("ttl: expected a duration from 1s to 24h, for example 30s, found %q", strictyaml.Clip(s))
+		return 0, fmt.Errorf("ttl: expected a duration from 1s to 24h, for example 30s, found %q", yamlfile.Clip(s))
 	}
 	return d, nil
 }
 
 func parseTTLFile(s string) (string, error) {
 	if !filepath.IsAbs(s) {
-		return "", fmt.Errorf("file %q: expected an absolute path, such as /run/shop/alive", strictyaml.Clip(s))
+		return "", fmt.Errorf("file %q: expected an absolute path, such as /run/shop/alive", yamlfile.Clip(s))
 	}
 	return s, nil
 }

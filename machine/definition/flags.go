@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // Flags define a service on the command line. Empty values are defaults.
@@ -48,7 +48,7 @@ func (f Flags) Parse(o Options) (Service, error) {
 	r := newReader(o)
 	s := r.service(root)
 	if !r.OK() {
-		return Service{}, strictyaml.Mistakes(r.Mistakes())
+		return Service{}, yamlfile.Mistakes(r.Mistakes())
 	}
 	return s, nil
 }
@@ -87,9 +87,9 @@ func (f Flags) checkNodes() (*yaml.Node, error) {
 	for _, text := range texts {
 		check := checkNode(text)
 		if check == nil {
-			return nil, fmt.Errorf("--check %q: expected %s", strictyaml.Clip(text), CheckSyntax)
+			return nil, fmt.Errorf("--check %q: expected %s", yamlfile.Clip(text), CheckSyntax)
 		}
-		if strictyaml.ValueOf(check, "ttl") == nil {
+		if yamlfile.ValueOf(check, "ttl") == nil {
 			withText(withText(check, "interval", f.Interval), "timeout", f.Timeout)
 		}
 		checks.Content = append(checks.Content, check)

@@ -12,8 +12,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/pemfile"
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/source/file"
 )
@@ -34,17 +33,17 @@ type Options struct {
 }
 
 // Parse reads a registration file: one or more YAML documents, or JSON. A document is a service or a list of
-// services. The error is a [strictyaml.Mistakes], unless the file is too big, empty or not text.
+// services. The error is a [yamlfile.Mistakes], unless the file is too big, empty or not text.
 func Parse(data []byte, o Options) ([]Service, error) {
 	if len(data) > MaxBytes {
 		return nil, fmt.Errorf("expected at most %d bytes, found more; split the file", MaxBytes)
 	}
 	data = pemfile.Text(data)
-	if problem := strictyaml.Unreadable(data); problem != "" {
+	if problem := yamlfile.Unreadable(data); problem != "" {
 		return nil, errors.New(problem)
 	}
 	r := newReader(o)
-	decoder := yamlinput.NewDecoder(strictyaml.UnescapeSlashes(data))
+	decoder := yamlfile.NewDecoder(yamlfile.UnescapeSlashes(data))
 	for {
 		doc, err := decoder.Next()
 		if errors.Is(err, io.EOF) {
@@ -53,13 +52,13 @@ func Parse(data []byte, o Options) ([]Service, error) {
 		if err != nil {
 			return nil, notYAML(data, err)
 		}
-		if len(doc.Content) == 1 && !strictyaml.IsNull(doc.Content[0]) {
+		if len(doc.Content) == 1 && !yamlfile.IsNull(doc.Content[0]) {
 			r.document(doc.Content[0])
 		}
 	}
 	switch {
 	case !r.OK():
-		return nil, strictyaml.Mistakes(strictyaml.Explained(data, r.Mistakes()))
+		return nil, yamlfile.Mistakes(yamlfile.Explained(data, r.Mistakes()))
 	case len(r.services) == 0:
 		return nil, errors.New(`the file is empty; expected "service:" and "ports:". To withdraw its services, delete the file`)
 	}
@@ -67,18 +66,18 @@ func Parse(data []byte, o Options) ([]Service, error) {
 }
 
 func notYAML(data []byte, err error) error {
-	if refused, ok := errors.AsType[*yamlinput.Error](err); ok {
-		return strictyaml.Mistakes{{Line: refused.Line, Reason: refused.Reason}}
+	if refused, ok := errors.AsType[*yamlfile.Error](err); ok {
+		return yamlfile.Mistakes{{Line: refused.Line, Reason: refused.Reason}}
 	}
-	if causes := strictyaml.Explained(data, nil); len(causes) > 0 {
-		return strictyaml.Mistakes(causes)
+	if causes := yamlfile.Explained(data, nil); len(causes) > 0 {
+		return yamlfile.Mistakes(causes)
 	}
-	return strictyaml.Mistakes{{Reason: "not valid YAML: " + strings.TrimPrefix(err.Error(), "yaml: ")}}
+	return yamlfile.Mistakes{{Reason: "not valid YAML: " + strings.TrimPrefix(err.Error(), "yaml: ")}}
 }
 
 // reader collects the services and the mistakes of one file.
 type reader struct {
-	*strictyaml.Reader
+	*yamlfile.Reader
 	Options
 	services []Service
 	lines    map[string]int // by the key of each service
@@ -88,19 +87,19 @@ func newReader(o Options) *reader {
 	if o.Read == nil {
 		o.Read = func(string) ([]byte, error) { return nil, errors.New("no other file can be read here") }
 	}
-	return &reader{Reader: strictyaml.NewReader(strictyaml.MaxErrors), Options: o, lines: map[string]int{}}
+	return &reader{Reader: yamlfile.NewReader(yamlfile.MaxErrors), Options: o, lines: map[string]int{}}
 }
 
 const convertConsul = "convert it with: federator services convert --from consul --to registration -f FILE"
 
 func (r *reader) document(n *yaml.Node) {
-	named := strictyaml.ValueOf(n, "service")
+	named := yamlfile.ValueOf(n, "service")
 	switch {
 	case n.Kind == yaml.SequenceNode:
 		r.List(n, "", MaxServices, func(n *yaml.Node, _ string) { r.add(n) })
 	case named != nil && named.Kind == yaml.MappingNode:
 		r.Fail(n, "service: expected NAMESPACE/NAME; if this is a service definition of Consul, %s", convertConsul)
-	case named == nil && strictyaml.ValueOf(n, "services") != nil:
+	case named == nil && yamlfile.ValueOf(n, "services") != nil:
 		r.Fail(n, `expected "service:", found "services:"; a services file belongs to the replicas. If this is Consul's, %s`, convertConsul)
 	default:
 		r.add(n)
@@ -122,13 +121,13 @@ func (r *reader) add(n *yaml.Node) {
 
 func (r *reader) service(n *yaml.Node) Service {
 	s := Service{Weight: 1}
-	found := r.Fields(n, "", []strictyaml.Field{
-		strictyaml.Required("service", func(n *yaml.Node, at string) { s.Name = strictyaml.Parsed(r.Reader, n, at, catalog.ParseServiceName) }),
-		strictyaml.Optional("address", func(n *yaml.Node, at string) { s.Address = strictyaml.Parsed(r.Reader, n, at, parseAddress) }),
-		strictyaml.Optional("zone", func(n *yaml.Node, at string) { s.Zone = strictyaml.Parsed(r.Reader, n, at, parseZone) }),
-		strictyaml.Optional("weight", func(n *yaml.Node, at string) { s.Weight = uint32(r.integer(n, at, 1, 65535)) }),
-		strictyaml.Required("ports", func(n *yaml.Node, at string) { s.Ports = r.ports(n, at) }),
-		strictyaml.Optional("checks", func(n *yaml.Node, at string) {
+	found := r.Fields(n, "", []yamlfile.Field{
+		yamlfile.Required("service", func(n *yaml.Node, at string) { s.Name = yamlfile.Parsed(r.Reader, n, at, catalog.ParseServiceName) }),
+		yamlfile.Optional("address", func(n *yaml.Node, at string) { s.Address = yamlfile.Parsed(r.Reader, n, at, parseAddress) }),
+		yamlfile.Optional("zone", func(n *yaml.Node, at string) { s.Zone = yamlfile.Parsed(r.Reader, n, at, parseZone) }),
+		yamlfile.Optional("weight", func(n *yaml.Node, at string) { s.Weight = uint32(r.integer(n, at, 1, 65535)) }),
+		yamlfile.Required("ports", func(n *yaml.Node, at string) { s.Ports = r.ports(n, at) }),
+		yamlfile.Optional("checks", func(n *yaml.Node, at string) {
 			r.List(n, at, MaxChecks, func(n *yaml.Node, at string) { s.Checks = append(s.Checks, r.check(n, at, s.Ports)) })
 		}),
 	})
@@ -171,10 +170,10 @@ func (r *reader) asServicesFile(n *yaml.Node, field, at string, service *yaml.No
 }
 
 func (r *reader) integer(n *yaml.Node, at string, low, high int) int {
-	return strictyaml.Parsed(r.Reader, n, at, func(s string) (int, error) {
-		v, ok := yamlinput.WholeNumber(s)
+	return yamlfile.Parsed(r.Reader, n, at, func(s string) (int, error) {
+		v, ok := yamlfile.WholeNumber(s)
 		if !ok || v < int64(low) || v > int64(high) {
-			return 0, fmt.Errorf("%s: expected a whole number from %d to %d, found %q", at, low, high, strictyaml.Clip(s))
+			return 0, fmt.Errorf("%s: expected a whole number from %d to %d, found %q", at, low, high, yamlfile.Clip(s))
 		}
 		return int(v), nil
 	})
@@ -186,7 +185,7 @@ func parseAddress(s string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(s)
 	a = a.Unmap()
 	if err != nil || a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
-		return netip.Addr{}, fmt.Errorf("address %q: expected one IP address of this machine, without a port", strictyaml.Clip(s))
+		return netip.Addr{}, fmt.Errorf("address %q: expected one IP address of this machine, without a port", yamlfile.Clip(s))
 	}
 	return a, nil
 }

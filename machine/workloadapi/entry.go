@@ -9,7 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/host/accounts"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // MaxEntries limits the identities of one socket. Each is renewed, and audited, whether it is used or not.
@@ -39,7 +39,7 @@ type selectors struct {
 
 // ParseEntries reads a file of entries, and looks its users and groups up on this machine.
 func ParseEntries(data []byte) ([]Entry, error) {
-	documents, err := strictyaml.Documents(data, strictyaml.Form[selectors]{
+	documents, err := yamlfile.Documents(data, yamlfile.Form[selectors]{
 		Kind: "Workload", One: "workload", Many: "workloads",
 		Validate: func(name string, s selectors) []error { _, errs := s.entry(name); return errs },
 	})

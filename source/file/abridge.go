@@ -3,7 +3,7 @@ package file
 import (
 	"bytes"
 
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // findMistakes returns the mistakes of a file without parsing its valid services again. It parses
@@ -11,7 +11,7 @@ import (
 // are those of a full parse. It returns errNeedsFullParse if it finds no mistake.
 func findMistakes(f *splitFile, services []*parsedService, cluster string, read ReadFile) error {
 	root, err := onlyDocument(f.head)
-	if err != nil || !f.fits(root) || len(root.Content) == 0 || strictyaml.ValueOf(root, "services") != root.Content[len(root.Content)-1] {
+	if err != nil || !f.fits(root) || len(root.Content) == 0 || yamlfile.ValueOf(root, "services") != root.Content[len(root.Content)-1] {
 		return errNeedsFullParse // the items may be part of something else
 	}
 	r := newReader(maxMistakes, read)

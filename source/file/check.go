@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // The limits and defaults of a health check.
@@ -26,8 +26,8 @@ func (r *reader) check(n *yaml.Node, at string, ports []catalog.Port) *catalog.C
 		HealthyThreshold: defaultThreshold, UnhealthyThreshold: defaultThreshold,
 	}
 	given := ""
-	kind := func(name string) strictyaml.Field {
-		return strictyaml.Optional(name, func(n *yaml.Node, at string) {
+	kind := func(name string) yamlfile.Field {
+		return yamlfile.Optional(name, func(n *yaml.Node, at string) {
 			if given != "" {
 				r.Fail(n, "check: both %s and %s are given, expected one", given, name)
 				return
@@ -36,12 +36,12 @@ func (r *reader) check(n *yaml.Node, at string, ports []catalog.Port) *catalog.C
 			r.checkKind(n, at, c, name)
 		})
 	}
-	r.Fields(n, at, []strictyaml.Field{
+	r.Fields(n, at, []yamlfile.Field{
 		kind("http"), kind("https"), kind("tcp"), kind("grpc"),
-		strictyaml.Optional("interval", func(n *yaml.Node, at string) { c.Interval = r.duration(n, at, minInterval, maxInterval) }),
-		strictyaml.Optional("timeout", func(n *yaml.Node, at string) { c.Timeout = r.duration(n, at, minTimeout, maxTimeout) }),
-		strictyaml.Optional("healthyThreshold", func(n *yaml.Node, at string) { c.HealthyThreshold = r.integer(n, at, 1, maxThreshold) }),
-		strictyaml.Optional("unhealthyThreshold", func(n *yaml.Node, at string) { c.UnhealthyThreshold = r.integer(n, at, 1, maxThreshold) }),
+		yamlfile.Optional("interval", func(n *yaml.Node, at string) { c.Interval = r.duration(n, at, minInterval, maxInterval) }),
+		yamlfile.Optional("timeout", func(n *yaml.Node, at string) { c.Timeout = r.duration(n, at, minTimeout, maxTimeout) }),
+		yamlfile.Optional("healthyThreshold", func(n *yaml.Node, at string) { c.HealthyThreshold = r.integer(n, at, 1, maxThreshold) }),
+		yamlfile.Optional("unhealthyThreshold", func(n *yaml.Node, at string) { c.UnhealthyThreshold = r.integer(n, at, 1, maxThreshold) }),
 	})
 	if n.Kind != yaml.MappingNode {
 		return nil
@@ -56,25 +56,25 @@ func (r *reader) check(n *yaml.Node, at string, ports []catalog.Port) *catalog.C
 // checkKind reads the part of a check that is named for its kind.
 func (r *reader) checkKind(n *yaml.Node, at string, c *catalog.Check, name string) {
 	kind, d := catalog.CheckKind(name), catalog.CheckDetail{}
-	fields := []strictyaml.Field{strictyaml.Optional("port", func(n *yaml.Node, at string) { c.Port = r.scalar(n, at) })}
+	fields := []yamlfile.Field{yamlfile.Optional("port", func(n *yaml.Node, at string) { c.Port = r.scalar(n, at) })}
 	switch name {
 	case "http", "https":
 		kind, c.Path, d.TLS = catalog.CheckHTTP, "/", name == "https"
 		fields = append(fields,
-			strictyaml.Optional("path", func(n *yaml.Node, at string) { c.Path = strictyaml.Parsed(r.Reader, n, at, parsePath) }),
-			strictyaml.Optional("host", func(n *yaml.Node, at string) { c.Host = strictyaml.Parsed(r.Reader, n, at, parseHost) }),
-			strictyaml.Optional("status", func(n *yaml.Node, at string) { d.Status = strictyaml.Parsed(r.Reader, n, at, parseStatus) }),
-			strictyaml.Optional("headers", func(n *yaml.Node, at string) { d.Headers = r.headers(n, at) }))
+			yamlfile.Optional("path", func(n *yaml.Node, at string) { c.Path = yamlfile.Parsed(r.Reader, n, at, parsePath) }),
+			yamlfile.Optional("host", func(n *yaml.Node, at string) { c.Host = yamlfile.Parsed(r.Reader, n, at, parseHost) }),
+			yamlfile.Optional("status", func(n *yaml.Node, at string) { d.Status = yamlfile.Parsed(r.Reader, n, at, parseStatus) }),
+			yamlfile.Optional("headers", func(n *yaml.Node, at string) { d.Headers = r.headers(n, at) }))
 	case "grpc":
-		fields = append(fields, strictyaml.Optional("service", func(n *yaml.Node, at string) { c.Service = r.scalar(n, at) }))
+		fields = append(fields, yamlfile.Optional("service", func(n *yaml.Node, at string) { c.Service = r.scalar(n, at) }))
 	}
 	if name == "tcp" || name == "grpc" {
-		fields = append(fields, strictyaml.Optional("tls", func(n *yaml.Node, at string) { d.TLS = r.Bool(n, at) }))
+		fields = append(fields, yamlfile.Optional("tls", func(n *yaml.Node, at string) { d.TLS = r.Bool(n, at) }))
 	}
 	if name != "http" {
 		fields = append(fields, r.tlsFields(&d)...)
 	}
-	if !strictyaml.IsNull(n) { // "tcp:" alone means the first port
+	if !yamlfile.IsNull(n) { // "tcp:" alone means the first port
 		r.Fields(n, at, fields)
 	}
 	r.tlsMakesSense(n, at, &d)
@@ -90,7 +90,7 @@ func (r *reader) checkMakesSense(n *yaml.Node, c *catalog.Check, ports []catalog
 	case !ok && c.Port == "":
 		r.Fail(n, "check: the service has no port to check")
 	case !ok:
-		r.Fail(n, "check: the service has no port %q", strictyaml.Clip(c.Port))
+		r.Fail(n, "check: the service has no port %q", yamlfile.Clip(c.Port))
 	case p.Protocol != catalog.TCP:
 		r.Fail(n, "check: port %q is %s, expected a TCP port", p.Name, p.Protocol)
 	}
@@ -98,14 +98,14 @@ func (r *reader) checkMakesSense(n *yaml.Node, c *catalog.Check, ports []catalog
 
 func parsePath(s string) (string, error) {
 	if !strings.HasPrefix(s, "/") || strings.ContainsFunc(s, notVisible) {
-		return "", fmt.Errorf("check path %q: expected a path that begins with / and has no spaces", strictyaml.Clip(s))
+		return "", fmt.Errorf("check path %q: expected a path that begins with / and has no spaces", yamlfile.Clip(s))
 	}
 	return s, nil
 }
 
 func parseHost(s string) (string, error) {
 	if s == "" || len(s) > 261 || strings.ContainsAny(s, "/?#@") || strings.ContainsFunc(s, notVisible) {
-		return "", fmt.Errorf("check host %q: expected a host name, with a port if needed", strictyaml.Clip(s))
+		return "", fmt.Errorf("check host %q: expected a host name, with a port if needed", yamlfile.Clip(s))
 	}
 	return s, nil
 }

@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // ReadFile reads a file that a services file refers to, such as a caFile.
@@ -58,11 +58,11 @@ func Beside(path string) ReadFile {
 }
 
 // tlsFields are those of every check that can speak TLS.
-func (r *reader) tlsFields(d *catalog.CheckDetail) []strictyaml.Field {
-	return []strictyaml.Field{
-		strictyaml.Optional("serverName", func(n *yaml.Node, at string) { d.ServerName = strictyaml.Parsed(r.Reader, n, at, parseServerName) }),
-		strictyaml.Optional("caFile", func(n *yaml.Node, at string) { d.CA = strictyaml.Parsed(r.Reader, n, at, r.caFile) }),
-		strictyaml.Optional("skipVerify", func(n *yaml.Node, at string) { d.SkipVerify = r.Bool(n, at) }),
+func (r *reader) tlsFields(d *catalog.CheckDetail) []yamlfile.Field {
+	return []yamlfile.Field{
+		yamlfile.Optional("serverName", func(n *yaml.Node, at string) { d.ServerName = yamlfile.Parsed(r.Reader, n, at, parseServerName) }),
+		yamlfile.Optional("caFile", func(n *yaml.Node, at string) { d.CA = yamlfile.Parsed(r.Reader, n, at, r.caFile) }),
+		yamlfile.Optional("skipVerify", func(n *yaml.Node, at string) { d.SkipVerify = r.Bool(n, at) }),
 	}
 }
 
@@ -78,7 +78,7 @@ func (r *reader) tlsMakesSense(n *yaml.Node, at string, d *catalog.CheckDetail) 
 func parseServerName(s string) (string, error) {
 	ip, err := netip.ParseAddr(s)
 	if (err != nil || ip.Zone() != "") && (s == "" || len(s) > 253 || strings.ContainsAny(s, "/:?#@*") || strings.ContainsFunc(s, notVisible)) {
-		return "", fmt.Errorf("serverName %q: expected a name that the certificate has, such as shop.example, without a port", strictyaml.Clip(s))
+		return "", fmt.Errorf("serverName %q: expected a name that the certificate has, such as shop.example, without a port", yamlfile.Clip(s))
 	}
 	return s, nil
 }
@@ -94,7 +94,7 @@ func (r *reader) caFile(path string) (string, error) {
 	r.lastCAFile = path
 	known, ok := r.authorities[path]
 	if !ok && len(r.authorities) >= maxNamedFiles {
-		return "", fmt.Errorf("caFile %q: expected at most %d different files; combine interchangeable CAs into one file", strictyaml.Clip(path), maxNamedFiles)
+		return "", fmt.Errorf("caFile %q: expected at most %d different files; combine interchangeable CAs into one file", yamlfile.Clip(path), maxNamedFiles)
 	}
 	if !ok {
 		data, err := r.read(path)
@@ -102,7 +102,7 @@ func (r *reader) caFile(path string) (string, error) {
 			known.pem, err = certificates(data)
 		}
 		if err != nil {
-			known.err = fmt.Errorf("caFile %q: %w", strictyaml.Clip(path), err)
+			known.err = fmt.Errorf("caFile %q: %w", yamlfile.Clip(path), err)
 		}
 		r.authorities[path] = known
 	}
@@ -139,7 +139,7 @@ func certificates(data []byte) (string, error) {
 
 func parseStatus(s string) (string, error) {
 	if _, err := catalog.ParseStatuses(s); err != nil || s == "" || len(s) > 253 {
-		return "", fmt.Errorf("check status: expected HTTP statuses from 100 to 599, such as 200 or 200-299,401, found %q", strictyaml.Clip(s))
+		return "", fmt.Errorf("check status: expected HTTP statuses from 100 to 599, such as 200 or 200-299,401, found %q", yamlfile.Clip(s))
 	}
 	return s, nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // The formats of other tools that users pass by mistake.
@@ -27,28 +27,28 @@ func convertible(what, from string) string {
 // format. It is used only for a document with errors.
 func foreign(root *yaml.Node) string {
 	own := []string{"Policy", "ExportRule", "DrillSchedule"}
-	switch kind := strictyaml.ValueOf(root, "kind"); {
+	switch kind := yamlfile.ValueOf(root, "kind"); {
 	case root.Kind == yaml.ScalarNode:
 		return hclOf([]byte(root.Value))
 	case root.Kind == yaml.SequenceNode && hasAny(first(root), "targets"):
 		return convertible(prometheus, "prometheus")
 	case root.Kind == yaml.SequenceNode && hasAny(first(root), "ServiceName", "Service"):
 		return convertible("an answer of Consul", "consul")
-	case kind != nil && strictyaml.ValueOf(root, "apiVersion") == nil && slices.Contains(own, kind.Value):
+	case kind != nil && yamlfile.ValueOf(root, "apiVersion") == nil && slices.Contains(own, kind.Value):
 		return fmt.Sprintf("this is a file of kind %s, and not a services file; apply it with: federator apply -f FILE", kind.Value)
-	case kind == nil || strictyaml.ValueOf(root, "apiVersion") == nil:
+	case kind == nil || yamlfile.ValueOf(root, "apiVersion") == nil:
 	case slices.Contains([]string{"Endpoints", "EndpointsList", "EndpointSlice", "EndpointSliceList", "List"}, kind.Value):
 		return convertible(kubernetes+" of kind "+kind.Value, "endpoints")
 	case len(kind.Value) < 64:
 		return fmt.Sprintf("this is %s of kind %q, and not a services file; export Kubernetes services with \"federator export NAME -n NAMESPACE --context CLUSTER\", or convert their Endpoints: federator services convert --from endpoints -f FILE", kubernetes, kind.Value)
 	}
-	if strictyaml.ValueOf(root, "scrape_configs") != nil {
+	if yamlfile.ValueOf(root, "scrape_configs") != nil {
 		return "this is the configuration of Prometheus, and not a services file; convert the files that its file_sd_configs refer to: federator services convert --from prometheus -f FILE"
 	}
-	if services := strictyaml.ValueOf(root, "services"); services != nil && services.Kind == yaml.MappingNode && len(services.Content) > 1 && hasAny(services.Content[1], "image", "build") {
+	if services := yamlfile.ValueOf(root, "services"); services != nil && services.Kind == yaml.MappingNode && len(services.Content) > 1 && hasAny(services.Content[1], "image", "build") {
 		return "this is a Docker Compose file, and not a services file; a services file lists services and the addresses of their endpoints"
 	}
-	if ofConsul(strictyaml.ValueOf(root, "service")) || ofConsul(first(strictyaml.ValueOf(root, "services"))) {
+	if ofConsul(yamlfile.ValueOf(root, "service")) || ofConsul(first(yamlfile.ValueOf(root, "services"))) {
 		return convertible(consul, "consul")
 	}
 	return ""
@@ -57,9 +57,9 @@ func foreign(root *yaml.Node) string {
 // ofConsul reports whether an entry is a service as Consul has it: its names have no
 // namespace, and it is one instance with a port, not a list of ports and endpoints.
 func ofConsul(entry *yaml.Node) bool {
-	name := strictyaml.ValueOf(entry, "name")
+	name := yamlfile.ValueOf(entry, "name")
 	if name == nil {
-		name = strictyaml.ValueOf(entry, "Name")
+		name = yamlfile.ValueOf(entry, "Name")
 	}
 	return name != nil && !strings.Contains(name.Value, "/") && !hasAny(entry, "ports", "endpoints") &&
 		hasAny(entry, "port", "Port", "tags", "Tags", "check", "checks", "Check", "Checks", "address", "Address", "id", "ID", "connect")
@@ -87,5 +87,5 @@ func first(n *yaml.Node) *yaml.Node {
 }
 
 func hasAny(n *yaml.Node, keys ...string) bool {
-	return slices.ContainsFunc(keys, func(key string) bool { return strictyaml.ValueOf(n, key) != nil })
+	return slices.ContainsFunc(keys, func(key string) bool { return yamlfile.ValueOf(n, key) != nil })
 }

@@ -8,8 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // errNeedsFullParse means that the file has a layout that cannot be parsed in parts.
@@ -113,7 +112,7 @@ func (c *serviceCache) parseItems(f *splitFile, cluster string, read ReadFile) [
 			c.parsed += len(set.Endpoints)
 		}
 		if !r.OK() || before <= MaxEndpoints && r.endpoints > MaxEndpoints {
-			service, r.Reader = nil, strictyaml.NewReader(1)
+			service, r.Reader = nil, yamlfile.NewReader(1)
 		}
 		services = append(services, service)
 	}
@@ -141,7 +140,7 @@ func (c *serviceCache) lookup(key fingerprint, r *reader) *parsedService {
 
 // itemNode returns nil unless the text is exactly one item. plain is true if the scanner read it.
 func itemNode(s *scanner, text []byte, l layout) (n *yaml.Node, plain bool) {
-	if yamlinput.CheckSize(text) != nil {
+	if yamlfile.CheckSize(text) != nil {
 		return nil, false
 	}
 	if n := s.scan(text, l); n != nil {

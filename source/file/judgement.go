@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source"
 )
 
@@ -29,7 +29,7 @@ func (j *judgement) empty() bool { return j.digest == fingerprint{} }
 
 func judge(cache *serviceCache, data []byte, digest fingerprint, cluster string, read ReadFile) judgement {
 	named := map[string][32]byte{}
-	c, sets, err := cache.parse(strictyaml.UnescapeSlashes(data), cluster, func(path string) ([]byte, error) {
+	c, sets, err := cache.parse(yamlfile.UnescapeSlashes(data), cluster, func(path string) ([]byte, error) {
 		content, err := read(path)
 		named[path] = sha256.Sum256(content)
 		return content, err

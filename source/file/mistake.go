@@ -10,12 +10,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // Mistakes is everything wrong with a services file, in order of lines.
-type Mistakes []strictyaml.Mistake
+type Mistakes []yamlfile.Mistake
 
 // shown is how many mistakes an error prints.
 const shown = 50
@@ -39,19 +38,19 @@ func mistake(n *yaml.Node, reason string) Mistakes {
 	return Mistakes{{Line: n.Line, Column: n.Column, Reason: reason}}
 }
 
-// explained is [strictyaml.Explained], except that it does not blame the tabs of a JSON file.
-func explained(data []byte, mistakes []strictyaml.Mistake) []strictyaml.Mistake {
+// explained is [yamlfile.Explained], except that it does not blame the tabs of a JSON file.
+func explained(data []byte, mistakes []yamlfile.Mistake) []yamlfile.Mistake {
 	if isJSON(data) {
 		data = bytes.ReplaceAll(data, []byte("\t"), []byte(" "))
 	}
-	return strictyaml.Explained(data, mistakes)
+	return yamlfile.Explained(data, mistakes)
 }
 
 var syntaxLine = regexp.MustCompile(`^yaml: line (\d+): `)
 
 // notYAML says why a file cannot be read as YAML.
 func notYAML(data []byte, err error) Mistakes {
-	if refused, ok := errors.AsType[*yamlinput.Error](err); ok {
+	if refused, ok := errors.AsType[*yamlfile.Error](err); ok {
 		return Mistakes{{Line: refused.Line, Reason: refused.Reason}}
 	}
 	if tool := hclOf(data); tool != "" {

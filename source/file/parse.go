@@ -11,8 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // The limits of a services file.
@@ -62,7 +61,7 @@ func noOtherFile(string) ([]byte, error) { return nil, errors.New("no other file
 
 // ParseWith is [Parse] for a services file that may name other files, which read reads.
 func ParseWith(data []byte, cluster string, read ReadFile) (Services, error) {
-	data = strictyaml.UnescapeSlashes(data)
+	data = yamlfile.UnescapeSlashes(data)
 	if f, ok := split(data); ok && len(data) <= MaxBytes {
 		if doc, sets, ok := assemble(&f, new(serviceCache).parseItems(&f, cluster, read), cluster); ok {
 			doc.Sets = make([]catalog.EndpointSet, len(sets))
@@ -123,7 +122,7 @@ func (r *reader) root(root *yaml.Node, data []byte, cluster string) (document, e
 // onlyDocument returns what a part of a file holds, if that part can be parsed apart from the rest.
 // An alias depends on the anchors of the whole file, and so does the limit of its expansion.
 func onlyDocument(data []byte) (*yaml.Node, error) {
-	decoder := yamlinput.NewDecoder(data)
+	decoder := yamlfile.NewDecoder(data)
 	doc, err := decoder.Next()
 	if err != nil {
 		return nil, err
@@ -139,7 +138,7 @@ func onlyDocument(data []byte) (*yaml.Node, error) {
 func decodeDocument(text, data []byte) (*yaml.Node, error) {
 	var root *yaml.Node
 	found := "only whitespace and comments"
-	for decoder := yamlinput.NewDecoder(text); ; {
+	for decoder := yamlfile.NewDecoder(text); ; {
 		switch doc, err := decoder.Next(); {
 		case errors.Is(err, io.EOF) && root == nil:
 			return nil, fmt.Errorf("%w, found %s", errBlank, found)
@@ -147,7 +146,7 @@ func decodeDocument(text, data []byte) (*yaml.Node, error) {
 			return withoutExtensions(root), nil
 		case err != nil:
 			return nil, notYAML(data, err)
-		case len(doc.Content) == 0 || strictyaml.IsNull(doc.Content[0]):
+		case len(doc.Content) == 0 || yamlfile.IsNull(doc.Content[0]):
 			found = "an empty document"
 		case root == nil:
 			root = doc.Content[0]
@@ -180,8 +179,8 @@ func (r *reader) services(n *yaml.Node, cluster string) document {
 	lastClient, lastService := 0, 0
 	lines := map[catalog.ServiceName]int{}
 	prefixes := map[netip.Prefix]bool{}
-	r.Fields(n, "", []strictyaml.Field{
-		strictyaml.Optional("clients", func(n *yaml.Node, at string) {
+	r.Fields(n, "", []yamlfile.Field{
+		yamlfile.Optional("clients", func(n *yaml.Node, at string) {
 			r.List(n, at, MaxClients, func(n *yaml.Node, at string) {
 				p := r.client(n, at)
 				if prefixes[p.Prefix] && p.Prefix.IsValid() {
@@ -191,9 +190,9 @@ func (r *reader) services(n *yaml.Node, cluster string) document {
 				s.Prefixes = append(s.Prefixes, p)
 			})
 		}),
-		strictyaml.Optional("services", func(n *yaml.Node, at string) {
+		yamlfile.Optional("services", func(n *yaml.Node, at string) {
 			s.Silent = false
-			if strictyaml.IsNull(n) {
+			if yamlfile.IsNull(n) {
 				r.Fail(n, "services: expected a list, found nothing; write \"services: []\" to withdraw all")
 				return
 			}
@@ -216,9 +215,9 @@ func (r *reader) services(n *yaml.Node, cluster string) document {
 }
 
 func (r *reader) client(n *yaml.Node, at string) (p catalog.ClientPrefix) {
-	r.Fields(n, at, []strictyaml.Field{
-		strictyaml.Required("prefix", func(n *yaml.Node, at string) { p.Prefix = strictyaml.Parsed(r.Reader, n, at, parsePrefix) }),
-		strictyaml.Optional("zone", func(n *yaml.Node, at string) { p.Zone = r.label(n, at, "zone") }),
+	r.Fields(n, at, []yamlfile.Field{
+		yamlfile.Required("prefix", func(n *yaml.Node, at string) { p.Prefix = yamlfile.Parsed(r.Reader, n, at, parsePrefix) }),
+		yamlfile.Optional("zone", func(n *yaml.Node, at string) { p.Zone = r.label(n, at, "zone") }),
 	})
 	return p
 }
@@ -226,13 +225,13 @@ func (r *reader) client(n *yaml.Node, at string) (p catalog.ClientPrefix) {
 func parsePrefix(s string) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(s)
 	if err != nil {
-		return p, fmt.Errorf("client prefix %q: expected a network such as 10.1.0.0/16 or 2001:db8::/32", strictyaml.Clip(s))
+		return p, fmt.Errorf("client prefix %q: expected a network such as 10.1.0.0/16 or 2001:db8::/32", yamlfile.Clip(s))
 	}
 	if p != p.Masked() {
-		return p, fmt.Errorf("client prefix %q has bits set after its length; did you mean %s?", strictyaml.Clip(s), p.Masked())
+		return p, fmt.Errorf("client prefix %q has bits set after its length; did you mean %s?", yamlfile.Clip(s), p.Masked())
 	}
 	if p.Addr().Is4In6() {
-		return p, fmt.Errorf("client prefix %q: write it as IPv4", strictyaml.Clip(s))
+		return p, fmt.Errorf("client prefix %q: write it as IPv4", yamlfile.Clip(s))
 	}
 	return p, nil
 }
@@ -240,15 +239,15 @@ func parsePrefix(s string) (netip.Prefix, error) {
 func (r *reader) service(n *yaml.Node, at string) catalog.EndpointSet {
 	set := catalog.EndpointSet{Source: SourceName}
 	portsSeen := false
-	r.Fields(n, at, []strictyaml.Field{
-		strictyaml.Required("name", func(n *yaml.Node, at string) {
-			set.Service = strictyaml.Parsed(r.Reader, n, at, catalog.ParseServiceName)
+	r.Fields(n, at, []yamlfile.Field{
+		yamlfile.Required("name", func(n *yaml.Node, at string) {
+			set.Service = yamlfile.Parsed(r.Reader, n, at, catalog.ParseServiceName)
 		}),
-		strictyaml.Optional("headless", func(n *yaml.Node, at string) { set.Headless = r.Bool(n, at) }),
-		strictyaml.Optional("ports", func(n *yaml.Node, at string) { portsSeen = true; set.Ports = r.ports(n, at) }),
-		strictyaml.Optional("identities", func(n *yaml.Node, at string) { set.Identities = r.identities(n, at) }),
-		strictyaml.Optional("check", func(n *yaml.Node, at string) { set.Check = r.check(n, at, set.Ports) }),
-		strictyaml.Optional("endpoints", func(n *yaml.Node, at string) { set.Endpoints, set.Hosts = r.endpointList(n, at, &set) }),
+		yamlfile.Optional("headless", func(n *yaml.Node, at string) { set.Headless = r.Bool(n, at) }),
+		yamlfile.Optional("ports", func(n *yaml.Node, at string) { portsSeen = true; set.Ports = r.ports(n, at) }),
+		yamlfile.Optional("identities", func(n *yaml.Node, at string) { set.Identities = r.identities(n, at) }),
+		yamlfile.Optional("check", func(n *yaml.Node, at string) { set.Check = r.check(n, at, set.Ports) }),
+		yamlfile.Optional("endpoints", func(n *yaml.Node, at string) { set.Endpoints, set.Hosts = r.endpointList(n, at, &set) }),
 	})
 	if n.Kind == yaml.MappingNode && !portsSeen && !set.Headless {
 		r.Fail(n, "service %s: \"ports\" is missing; only a headless service may omit it", set.Service)

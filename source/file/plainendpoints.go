@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // plainEndpoints is a shortcut for [reader.endpointList], which prepares error messages for every
@@ -37,10 +37,10 @@ func readPlainEndpoint(n *yaml.Node, e *catalog.Endpoint) bool {
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
-		if key.Kind != yaml.ScalarNode || value.Kind != yaml.ScalarNode || strictyaml.IsNull(value) || len(value.Value) > strictyaml.MaxText {
+		if key.Kind != yaml.ScalarNode || value.Kind != yaml.ScalarNode || yamlfile.IsNull(value) || len(value.Value) > yamlfile.MaxText {
 			return false
 		}
-		if strictyaml.ValueOf(n, key.Value) != value || !setEndpointField(e, key.Value, value.Value) {
+		if yamlfile.ValueOf(n, key.Value) != value || !setEndpointField(e, key.Value, value.Value) {
 			return false
 		}
 	}

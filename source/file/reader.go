@@ -7,13 +7,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // reader reads the nodes of a services file.
 type reader struct {
-	*strictyaml.Reader
+	*yamlfile.Reader
 	endpoints int
 	read      ReadFile
 	// authorities are the certificates of the files that were read, by path.
@@ -27,7 +26,7 @@ type reader struct {
 
 // newReader returns a reader that keeps the given number of mistakes.
 func newReader(mistakes int, read ReadFile) *reader {
-	return &reader{Reader: strictyaml.NewReader(mistakes), read: read, authorities: map[string]authorities{}}
+	return &reader{Reader: yamlfile.NewReader(mistakes), read: read, authorities: map[string]authorities{}}
 }
 
 func (r *reader) scalar(n *yaml.Node, at string) string {
@@ -36,24 +35,24 @@ func (r *reader) scalar(n *yaml.Node, at string) string {
 }
 
 func (r *reader) label(n *yaml.Node, at, what string) string {
-	return strictyaml.Parsed(r.Reader, n, at, func(s string) (string, error) { return s, catalog.ValidateLabel(what, s) })
+	return yamlfile.Parsed(r.Reader, n, at, func(s string) (string, error) { return s, catalog.ValidateLabel(what, s) })
 }
 
 func (r *reader) integer(n *yaml.Node, at string, low, high int) int {
-	return strictyaml.Parsed(r.Reader, n, at, func(s string) (int, error) {
-		v, ok := yamlinput.WholeNumber(s)
+	return yamlfile.Parsed(r.Reader, n, at, func(s string) (int, error) {
+		v, ok := yamlfile.WholeNumber(s)
 		if !ok || v < int64(low) || v > int64(high) {
-			return 0, fmt.Errorf("%s: expected a whole number from %d to %d, found %q", at, low, high, strictyaml.Clip(s))
+			return 0, fmt.Errorf("%s: expected a whole number from %d to %d, found %q", at, low, high, yamlfile.Clip(s))
 		}
 		return int(v), nil
 	})
 }
 
 func (r *reader) duration(n *yaml.Node, at string, low, high time.Duration) time.Duration {
-	return strictyaml.Parsed(r.Reader, n, at, func(s string) (time.Duration, error) {
+	return yamlfile.Parsed(r.Reader, n, at, func(s string) (time.Duration, error) {
 		d, err := time.ParseDuration(s)
 		if err != nil || d < low || d > high {
-			return 0, fmt.Errorf("%s: expected a duration from %v to %v, for example 2s, found %q", at, low, high, strictyaml.Clip(s))
+			return 0, fmt.Errorf("%s: expected a duration from %v to %v, for example 2s, found %q", at, low, high, yamlfile.Clip(s))
 		}
 		return d, nil
 	})

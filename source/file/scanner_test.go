@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // outline prints all that the reader uses of a valid service's node.
@@ -14,7 +14,7 @@ func outline(n *yaml.Node) string {
 	if n == nil {
 		return "not YAML"
 	}
-	out := fmt.Sprintf("(%d %q %v", n.Kind, n.Value, strictyaml.IsNull(n))
+	out := fmt.Sprintf("(%d %q %v", n.Kind, n.Value, yamlfile.IsNull(n))
 	for _, child := range n.Content {
 		out += outline(child)
 	}

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source/hostnames"
 )
 
@@ -36,14 +36,14 @@ func (r *reader) ports(n *yaml.Node, at string) []catalog.Port {
 func (r *reader) port(n *yaml.Node, at string) catalog.Port {
 	p := catalog.Port{Protocol: catalog.TCP}
 	if n.Kind == yaml.ScalarNode {
-		r.Fail(n, "%s: expected fields, found %s; write a port as {port: 80} or {name: http, port: 80}", at, strictyaml.Describe(n))
+		r.Fail(n, "%s: expected fields, found %s; write a port as {port: 80} or {name: http, port: 80}", at, yamlfile.Describe(n))
 		return p
 	}
-	r.Fields(n, at, []strictyaml.Field{
-		strictyaml.Optional("name", func(n *yaml.Node, at string) { p.Name = strictyaml.Parsed(r.Reader, n, at, parsePortName) }),
-		strictyaml.Required("port", func(n *yaml.Node, at string) { p.Number = uint16(r.integer(n, at, 1, 65535)) }),
-		strictyaml.Optional("protocol", func(n *yaml.Node, at string) { p.Protocol = strictyaml.Parsed(r.Reader, n, at, parseProtocol) }),
-		strictyaml.Optional("appProtocol", func(n *yaml.Node, at string) { p.AppProtocol = strictyaml.Parsed(r.Reader, n, at, parseAppProtocol) }),
+	r.Fields(n, at, []yamlfile.Field{
+		yamlfile.Optional("name", func(n *yaml.Node, at string) { p.Name = yamlfile.Parsed(r.Reader, n, at, parsePortName) }),
+		yamlfile.Required("port", func(n *yaml.Node, at string) { p.Number = uint16(r.integer(n, at, 1, 65535)) }),
+		yamlfile.Optional("protocol", func(n *yaml.Node, at string) { p.Protocol = yamlfile.Parsed(r.Reader, n, at, parseProtocol) }),
+		yamlfile.Optional("appProtocol", func(n *yaml.Node, at string) { p.AppProtocol = yamlfile.Parsed(r.Reader, n, at, parseAppProtocol) }),
 	})
 	return p
 }
@@ -52,7 +52,7 @@ func (r *reader) port(n *yaml.Node, at string) catalog.Port {
 // because the name becomes a label of an SRV record.
 func parsePortName(s string) (string, error) {
 	if len(s) > 15 || catalog.ValidateLabel("", s) != nil || !strings.ContainsAny(s, "abcdefghijklmnopqrstuvwxyz") {
-		return "", fmt.Errorf("port name %q: expected at most 15 of a-z, 0-9 and '-', with a letter, for example http", strictyaml.Clip(s))
+		return "", fmt.Errorf("port name %q: expected at most 15 of a-z, 0-9 and '-', with a letter, for example http", yamlfile.Clip(s))
 	}
 	return s, nil
 }
@@ -61,7 +61,7 @@ func parsePortName(s string) (string, error) {
 func parseAppProtocol(s string) (string, error) {
 	unprintable := func(c rune) bool { return !unicode.IsPrint(c) }
 	if len(s) > 253 || strings.ContainsFunc(s, unprintable) {
-		return "", fmt.Errorf("appProtocol %q: expected at most 253 bytes of printable text, for example http", strictyaml.Clip(s))
+		return "", fmt.Errorf("appProtocol %q: expected at most 253 bytes of printable text, for example http", yamlfile.Clip(s))
 	}
 	return s, nil
 }
@@ -71,12 +71,12 @@ func parseProtocol(s string) (catalog.Protocol, error) {
 	case catalog.TCP, catalog.UDP, catalog.SCTP:
 		return p, nil
 	}
-	return "", fmt.Errorf("protocol %q: expected TCP, UDP or SCTP", strictyaml.Clip(s))
+	return "", fmt.Errorf("protocol %q: expected TCP, UDP or SCTP", yamlfile.Clip(s))
 }
 
 func (r *reader) identities(n *yaml.Node, at string) (ids []string) {
 	r.List(n, at, catalog.MaxIdentities, func(n *yaml.Node, at string) {
-		ids = append(ids, strictyaml.Parsed(r.Reader, n, at, func(s string) (string, error) { return s, catalog.ValidateIdentities(s) }))
+		ids = append(ids, yamlfile.Parsed(r.Reader, n, at, func(s string) (string, error) { return s, catalog.ValidateIdentities(s) }))
 	})
 	return ids
 }
@@ -120,13 +120,13 @@ func defaultEndpoint(set *catalog.EndpointSet) catalog.Endpoint {
 func (r *reader) endpoint(n *yaml.Node, at string, set *catalog.EndpointSet) (e catalog.Endpoint, isHost bool) {
 	e = defaultEndpoint(set)
 	var where location
-	r.Fields(n, at, []strictyaml.Field{
-		strictyaml.Required("address", func(n *yaml.Node, at string) { where = strictyaml.Parsed(r.Reader, n, at, parseLocation) }),
-		strictyaml.Optional("zone", func(n *yaml.Node, at string) { e.Zone = r.label(n, at, "zone") }),
-		strictyaml.Optional("weight", func(n *yaml.Node, at string) { e.Weight = uint32(r.integer(n, at, 1, 65535)) }),
-		strictyaml.Optional("hostname", func(n *yaml.Node, at string) { e.Hostname = r.label(n, at, "hostname") }),
-		strictyaml.Optional("ports", func(n *yaml.Node, at string) { e.Ports = r.portNumbers(n, at, set.Ports) }),
-		strictyaml.Optional("id", func(n *yaml.Node, at string) { e.ID = strictyaml.Parsed(r.Reader, n, at, parseID) }),
+	r.Fields(n, at, []yamlfile.Field{
+		yamlfile.Required("address", func(n *yaml.Node, at string) { where = yamlfile.Parsed(r.Reader, n, at, parseLocation) }),
+		yamlfile.Optional("zone", func(n *yaml.Node, at string) { e.Zone = r.label(n, at, "zone") }),
+		yamlfile.Optional("weight", func(n *yaml.Node, at string) { e.Weight = uint32(r.integer(n, at, 1, 65535)) }),
+		yamlfile.Optional("hostname", func(n *yaml.Node, at string) { e.Hostname = r.label(n, at, "hostname") }),
+		yamlfile.Optional("ports", func(n *yaml.Node, at string) { e.Ports = r.portNumbers(n, at, set.Ports) }),
+		yamlfile.Optional("id", func(n *yaml.Node, at string) { e.ID = yamlfile.Parsed(r.Reader, n, at, parseID) }),
 	})
 	e.Address = where.address
 	switch {
@@ -164,26 +164,26 @@ func parseAddress(s string) (netip.Addr, error) {
 	case err != nil:
 		return netip.Addr{}, notAnAddress(s)
 	case a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return netip.Addr{}, fmt.Errorf("address %q: expected a unicast address that other hosts can reach", strictyaml.Clip(s))
+		return netip.Addr{}, fmt.Errorf("address %q: expected a unicast address that other hosts can reach", yamlfile.Clip(s))
 	}
 	return a.Unmap(), nil
 }
 
 func notAnAddress(s string) error {
 	if _, err := netip.ParseAddrPort(s); err == nil {
-		return fmt.Errorf("address %q: expected an IPv4 or IPv6 address without a port; put the port in \"ports\" of the service", strictyaml.Clip(s))
+		return fmt.Errorf("address %q: expected an IPv4 or IPv6 address without a port; put the port in \"ports\" of the service", yamlfile.Clip(s))
 	}
 	if _, err := netip.ParsePrefix(s); err == nil {
-		return fmt.Errorf("address %q: expected the IPv4 or IPv6 address of one endpoint, found a network", strictyaml.Clip(s))
+		return fmt.Errorf("address %q: expected the IPv4 or IPv6 address of one endpoint, found a network", yamlfile.Clip(s))
 	}
 	return fmt.Errorf("address %q: expected an IPv4 or IPv6 address, or a host name of at most %d characters without a scheme or a port",
-		strictyaml.Clip(s), hostnames.MaxLength)
+		yamlfile.Clip(s), hostnames.MaxLength)
 }
 
 func parseID(s string) (string, error) {
 	bad := func(c rune) bool { return c <= ' ' || c > '~' }
 	if s == "" || len(s) > 253 || strings.ContainsFunc(s, bad) {
-		return "", fmt.Errorf("id %q: expected 1 to 253 printable ASCII characters without spaces", strictyaml.Clip(s))
+		return "", fmt.Errorf("id %q: expected 1 to 253 printable ASCII characters without spaces", yamlfile.Clip(s))
 	}
 	return s, nil
 }
@@ -191,10 +191,10 @@ func parseID(s string) (string, error) {
 // portNumbers reads an endpoint's own numbers for named ports of the service.
 func (r *reader) portNumbers(n *yaml.Node, at string, ports []catalog.Port) map[string]uint16 {
 	numbers := map[string]uint16{}
-	var fields []strictyaml.Field
+	var fields []yamlfile.Field
 	for _, p := range ports {
 		if p.Name != "" {
-			fields = append(fields, strictyaml.Optional(p.Name, func(n *yaml.Node, at string) {
+			fields = append(fields, yamlfile.Optional(p.Name, func(n *yaml.Node, at string) {
 				numbers[p.Name] = uint16(r.integer(n, at, 1, 65535))
 			}))
 		}

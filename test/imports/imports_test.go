@@ -13,7 +13,7 @@ const module = "github.com/federator/federator/"
 // Groups of packages. As in the go command, "a/..." stands for a and every package below it.
 const (
 	tests     = " docs/... test/... "
-	utilities = ` internal/brief internal/lazyregexp internal/problem internal/wait internal/host/... internal/strictyaml internal/yamlinput
+	utilities = ` internal/brief internal/lazyregexp internal/problem internal/wait internal/host/... internal/yamlfile internal/yamlfile
 		internal/pemfile identity `
 	// values are the types and pure functions with which resolution works.
 	values = " catalog/... locality source/hostnames signals "

@@ -27,16 +27,16 @@ import (
 	"errors"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 // Named is one document of a schedules file.
-type Named = strictyaml.Named[catalog.Schedule]
+type Named = yamlfile.Named[catalog.Schedule]
 
 // Parse returns the schedules of a file in order. There is at least one, and their names are unique. They pass
 // [catalog.ValidateSchedule], except that the coordinating region may be empty. The error lists every problem, one per line.
 func Parse(data []byte) ([]Named, error) {
-	found, err := strictyaml.Documents(data, strictyaml.Form[catalog.Schedule]{
+	found, err := yamlfile.Documents(data, yamlfile.Form[catalog.Schedule]{
 		Kind: "DrillSchedule", One: "schedule", Many: "schedules", Validate: validate,
 	})
 	for i := range found {

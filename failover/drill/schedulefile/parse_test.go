@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 const fileWithEveryField = `# practice
@@ -203,14 +203,14 @@ spec:
 
 func TestSchedulesFileIsBounded(t *testing.T) {
 	var many, wrong strings.Builder
-	for i := range strictyaml.MaxDocuments + 1 {
+	for i := range yamlfile.MaxDocuments + 1 {
 		fmt.Fprintf(&many, "---\nkind: DrillSchedule\nname: s%d\nspec: {at: [\"03:00\"], kind: evacuate, scope: {region: a}, shape: {hold: 1m}}\n", i)
 	}
-	for i := range strictyaml.MaxErrors + 5 {
+	for i := range yamlfile.MaxErrors + 5 {
 		fmt.Fprintf(&wrong, "x%d: 1\n", i)
 	}
 	for name, tt := range map[string]struct{ file, want string }{
-		"size":      {strings.Repeat("#", strictyaml.MaxBytes+1), "expected at most 1048576 bytes"},
+		"size":      {strings.Repeat("#", yamlfile.MaxBytes+1), "expected at most 1048576 bytes"},
 		"documents": {many.String(), "expected at most 1000 documents"},
 		"mistakes":  {wrong.String(), "and 8 more mistakes"}, // five unknown fields, and the missing kind, name and spec
 	} {

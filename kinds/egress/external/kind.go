@@ -9,7 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kinds/egress"
 )
@@ -59,14 +59,14 @@ func readDocument(d *kinds.Document) (s Spec) {
 		texts = append(texts, authorities(i))
 	}
 	d.DecodeWithLongTexts(&s, texts)
-	if via := strictyaml.ValueOf(d.Spec, "via"); d.OK() && via != nil && s.Via == "" {
+	if via := yamlfile.ValueOf(d.Spec, "via"); d.OK() && via != nil && s.Via == "" {
 		d.Fail(via, "spec.via is empty, so the calls would leave directly; name an EgressGateway, or remove the key")
 	}
 	for i, p := range s.Ports {
 		if !d.OK() {
 			break
 		}
-		if tls := strictyaml.ValueOf(kinds.Locate(d.Spec, []string{"ports", strconv.Itoa(i)}), "tls"); tls != nil && p.TLS == nil {
+		if tls := yamlfile.ValueOf(kinds.Locate(d.Spec, []string{"ports", strconv.Itoa(i)}), "tls"); tls != nil && p.TLS == nil {
 			d.Fail(tls, `spec.ports[%d].tls: expected fields, found nothing; write "tls: {}" to start TLS with the defaults`, i)
 		}
 		if p.TLS != nil && p.TLS.CACertificates != "" {

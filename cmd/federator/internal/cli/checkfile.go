@@ -9,7 +9,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/internal/strictyaml"
+	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source/file"
 )
 
@@ -63,7 +63,7 @@ func (a *App) CheckFile(path string, validator validator) error {
 	if !report.Valid {
 		var b strings.Builder
 		for _, m := range report.Mistakes {
-			fmt.Fprintf(&b, "\n  %s", strictyaml.Mistake{Line: m.Line, Reason: m.Reason})
+			fmt.Fprintf(&b, "\n  %s", yamlfile.Mistake{Line: m.Line, Reason: m.Reason})
 		}
 		return usage.Errorf("%s is invalid:%s", path, b.String())
 	}
@@ -77,12 +77,12 @@ func (a *App) CheckFile(path string, validator validator) error {
 // errorsOf returns all validation errors of a file, including those that the error's text omits.
 func errorsOf(err error) (out []problem) {
 	var servicesFileErrors file.Mistakes
-	var yamlErrors strictyaml.Mistakes
+	var yamlErrors yamlfile.Mistakes
 	switch {
 	case err == nil:
 		return nil
 	case errors.As(err, &servicesFileErrors):
-		yamlErrors = strictyaml.Mistakes(servicesFileErrors)
+		yamlErrors = yamlfile.Mistakes(servicesFileErrors)
 	case !errors.As(err, &yamlErrors):
 		return []problem{{Reason: err.Error()}}
 	}
@@ -93,7 +93,7 @@ func errorsOf(err error) (out []problem) {
 }
 
 // Documents returns a validator for multi-document YAML. plural names the kind, as in "policies".
-func Documents[T any](parse func([]byte) ([]strictyaml.Named[T], error), plural string) validator {
+func Documents[T any](parse func([]byte) ([]yamlfile.Named[T], error), plural string) validator {
 	return func(path string, data []byte) (string, []string, error) {
 		found, err := parse(data)
 		contents := fmt.Sprintf("%d %s", len(found), plural)

@@ -1,4 +1,4 @@
-package strictyaml
+package yamlfile
 
 import (
 	"math"
@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/federator/federator/internal/yamlinput"
 )
 
 // scalar is a type that parses its own value. It does not use [encoding.TextUnmarshaler], because that would also change how
@@ -93,14 +91,14 @@ func (r *Reader) decodeScalar(n *yaml.Node, to reflect.Value, at string) {
 	case reflect.Bool:
 		to.SetBool(r.Bool(n, at))
 	case reflect.Uint32:
-		v, ok := yamlinput.WholeNumber(n.Value)
+		v, ok := WholeNumber(n.Value)
 		if n.Kind != yaml.ScalarNode || !ok || v < 0 || v > math.MaxUint32 { // also in quotes, as templates write them
 			r.Fail(n, "%s: expected a whole number, 0 or more, found %s", at, Describe(n))
 			return
 		}
 		to.SetUint(uint64(v))
 	case reflect.Int32:
-		v, ok := yamlinput.WholeNumber(n.Value)
+		v, ok := WholeNumber(n.Value)
 		if n.Kind != yaml.ScalarNode || !ok || to.OverflowInt(v) {
 			r.Fail(n, "%s: expected a whole number, found %s", at, Describe(n))
 			return

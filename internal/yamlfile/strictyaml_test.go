@@ -1,4 +1,4 @@
-package strictyaml
+package yamlfile
 
 import (
 	"errors"

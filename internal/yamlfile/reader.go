@@ -1,4 +1,4 @@
-package strictyaml
+package yamlfile
 
 import (
 	"fmt"
@@ -9,7 +9,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/yamlinput"
 )
 
 // MaxText limits one value, in bytes.
@@ -222,7 +221,7 @@ func (r *Reader) Text(n *yaml.Node, at string) string {
 
 // Bool reads true or false, also in quotes, as templates write them. It accepts yes, no, on and off too.
 func (r *Reader) Bool(n *yaml.Node, at string) bool {
-	v, ok := yamlinput.Bool(n.Value)
+	v, ok := Bool(n.Value)
 	if n.Kind != yaml.ScalarNode || !ok {
 		r.Fail(n, "%s: expected true or false, found %s", place(at), Describe(n))
 		return false

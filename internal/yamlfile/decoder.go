@@ -1,9 +1,4 @@
-// Package yamlinput parses the YAML and JSON files of users into nodes, in bounded memory.
-//
-// The YAML library builds a node of about 200 bytes for every value before its caller can refuse
-// one, and it leaves aliases and merge keys to the caller. A [Decoder] therefore refuses a file with
-// too many values before it parses it, and returns nodes without aliases and merge keys.
-package yamlinput
+package yamlfile
 
 import (
 	"bytes"

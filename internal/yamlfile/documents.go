@@ -1,4 +1,4 @@
-package strictyaml
+package yamlfile
 
 import (
 	"errors"
@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/federator/federator/internal/yamlinput"
 )
 
 // The limits of a file of documents.
@@ -60,13 +58,13 @@ func Documents[T any](data []byte, form Form[T]) ([]Named[T], error) {
 		return nil, fmt.Errorf("%s: expected at most %d bytes, found %d: split the file", form.Many, MaxBytes, len(data))
 	}
 	f := file[T]{form: form, seen: make(map[string]int)}
-	decoder := yamlinput.NewDecoder(UnescapeSlashes(data))
+	decoder := NewDecoder(UnescapeSlashes(data))
 	for n := 0; ; n++ {
 		doc, err := decoder.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if refused, ok := errors.AsType[*yamlinput.Error](err); ok {
+		if refused, ok := errors.AsType[*Error](err); ok {
 			f.fail(refused.Line, refused.Reason)
 			return nil, Mistakes(f.mistakes)
 		}
