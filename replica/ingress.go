@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/ingress/publicdns"
 	"github.com/federator/federator/ingress/ratelimit"
 	"github.com/federator/federator/internal/host/interfaces"
-	"github.com/federator/federator/replica/xds"
+	"github.com/federator/federator/replica/xdsserver"
 )
 
 // openIngress creates the store of the Gateways that this replica serves, and the zone that publishes them in public DNS.
@@ -63,7 +63,7 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 		Region:       ratelimit.Region{Siblings: r.members.Siblings, Dial: r.peers.Dial},
 		Gateways:     r.ingress.Store,
 		ServerLimits: r.xds.RateLimitsOf,
-		Caller:       xds.CallerOf,
+		Caller:       xdsserver.CallerOf,
 		Metrics:      r.metrics,
 	})
 	connectSiblings := func() (conns []grpc.ClientConnInterface) {
@@ -74,7 +74,7 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 		}
 		return conns
 	}
-	keySets := ingresscheck.KeySetConfig{Gateway: r.ingress.Store.Gateway, Siblings: connectSiblings, Caller: xds.CallerOf}
+	keySets := ingresscheck.KeySetConfig{Gateway: r.ingress.Store.Gateway, Siblings: connectSiblings, Caller: xdsserver.CallerOf}
 	challenges := acme.New(acme.Config{
 		Self:            r.info.Replica,
 		Zone:            r.cfg.PublicDNS,

@@ -41,7 +41,6 @@ import (
 	"github.com/federator/federator/replica/admission"
 	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/replica/kubecluster"
-	"github.com/federator/federator/replica/xds"
 	"github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/source/file"
 	"github.com/federator/federator/source/hostnames/lookup"
@@ -187,13 +186,13 @@ func (r *Replica) openPublisher() error {
 
 func (r *Replica) openXDS() error {
 	host, _, err := net.SplitHostPort(r.port.Addr().String())
-	r.xds = &xdsserver.Server{
+	r.xds = &xdsserver.Port{
 		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.names.xdsPort,
 		SharedName: r.names.xds, InPod: r.pod != nil, Advertised: r.names.xdsAddress,
 		Removed: func() bool { return r.departure.isRemoved() || r.isObsolete() },
 	}
 	r.queues = newCallQueues()
-	r.xds.Server = xds.New(xds.Config{
+	r.xds.Server = xdsserver.New(xdsserver.Config{
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics,
 		Reported:         r.countLoad,
 		ServerOptions:    r.queues.streams.ServerOptions(),

@@ -115,7 +115,7 @@ type Replica struct {
 	process        Process
 	moved          Advertise // new addresses from Process.Moved, for the next run
 	dns            *dns.Server
-	xds            *xdsserver.Server
+	xds            *xdsserver.Port
 	servers        *rpc.Servers
 	queues         callQueues
 	founding       *datadir.Founding // the initial state of a new or restored region; otherwise nil

@@ -1,5 +1,5 @@
 // Package tunnel defines the requests that east-west gateways accept, and is the client with which
-// replicas probe them. replica/xds configures Envoy to make and to accept the same requests.
+// replicas probe them. replica/xdsserver configures Envoy to make and to accept the same requests.
 //
 // A gateway tunnels each connection to one of its lanes as an HTTP/2 CONNECT request to the tunnel
 // port of a remote gateway. The [Authority] names a port of a set, and [SlotHeader] the endpoints.

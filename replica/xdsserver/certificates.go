@@ -101,7 +101,7 @@ func (c *certificates) current(now time.Time) (out xdsclients.Certificates) {
 
 // Feature gives check the clients with outdated certificates or bootstraps, and the lost sidecars. It also registers the service
 // through which other replicas ask whether a sidecar has connected here.
-func (p *Server) Feature() feature.Feature {
+func (p *Port) Feature() feature.Feature {
 	return feature.Feature{
 		Snapshot: func() feature.Snapshot { return lazySnapshot{p} },
 		Register: func(r grpc.ServiceRegistrar) {
@@ -111,7 +111,7 @@ func (p *Server) Feature() feature.Feature {
 }
 
 // lazySnapshot reads the clients only when it is examined, because the status does not need them.
-type lazySnapshot struct{ server *Server }
+type lazySnapshot struct{ server *Port }
 
 func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
 	var bootstraps xdsclients.Bootstraps

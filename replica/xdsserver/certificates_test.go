@@ -20,7 +20,6 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/membership"
 	"github.com/federator/federator/peering/port"
-	"github.com/federator/federator/replica/xds"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/peertest"
 )
@@ -105,9 +104,9 @@ func TestServerListsClientsWithOutdatedFiles(t *testing.T) {
 	d := peertest.New(t)
 	replica := d.Replica("r", "a", time.Now())
 	self, known := catalog.Replica{Name: "a", Region: "r"}, catalog.New("r", "r")
-	config := xds.Config{Self: self, TrustDomain: peertest.TrustDomain, Catalog: known, Log: slog.New(slog.DiscardHandler)}
+	config := Config{Self: self, TrustDomain: peertest.TrustDomain, Catalog: known, Log: slog.New(slog.DiscardHandler)}
 	config.Metrics = prometheus.NewRegistry()
-	p := &Server{Server: xds.New(config), Members: &membership.Members{Self: self, Catalog: known}, Host: "127.0.0.1"}
+	p := &Port{Server: New(config), Members: &membership.Members{Self: self, Catalog: known}, Host: "127.0.0.1"}
 	p.TLS = replica.TLS()
 	p.TLS.Now = func() time.Time { return time.Now().Add(20 * time.Second) } // the CA is too new to sign an expired certificate
 	p.Guard = replica.Guard

@@ -16,7 +16,7 @@ import (
 const reviewSidecarsEvery = 2 * time.Second
 
 // reviewSidecars periodically checks whether the sidecars that disconnected from this replica have reached another one.
-func (p *Server) reviewSidecars(ctx context.Context) error {
+func (p *Port) reviewSidecars(ctx context.Context) error {
 	for wait.Poll(ctx, reviewSidecarsEvery) {
 		p.Sidecars.Review(time.Now(), func(keys []string) (map[string]time.Duration, bool) { return p.findElsewhere(ctx, keys) })
 	}
@@ -25,7 +25,7 @@ func (p *Server) reviewSidecars(ctx context.Context) error {
 
 // findElsewhere asks the region's other replicas how long ago they last saw the sidecars with these keys; see [presence.Ask]. The
 // result is complete only if a majority of the replicas answers, because this replica may itself be cut off.
-func (p *Server) findElsewhere(ctx context.Context, keys []string) (ages map[string]time.Duration, complete bool) {
+func (p *Port) findElsewhere(ctx context.Context, keys []string) (ages map[string]time.Duration, complete bool) {
 	answers := askSiblings(ctx, p, presencepb.NewPresenceClient, presencepb.PresenceClient.Find, &presencepb.FindRequest{Keys: keys})
 	ages = map[string]time.Duration{}
 	answering, hasOlderRelease := 1, false // this replica counts too

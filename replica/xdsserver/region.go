@@ -21,7 +21,7 @@ import (
 const maxAnswer = rpc.MaxMessage * 7 / 8
 
 // Status returns the state of this replica's xDS server.
-func (p *Server) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
+func (p *Port) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 	out := &pb.XDSServer{Replica: p.Self.Name}
 	if p.Number == 0 { // no xDS port
 		return out
@@ -59,7 +59,7 @@ func (p *Server) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 }
 
 // RegionStatus returns the xDS status of each replica of the region, with this replica first.
-func (p *Server) RegionStatus(ctx context.Context, r *pb.XDSStatusRequest) []*pb.XDSServer {
+func (p *Port) RegionStatus(ctx context.Context, r *pb.XDSStatusRequest) []*pb.XDSServer {
 	out := []*pb.XDSServer{p.Status(r)}
 	for _, a := range askSiblings(ctx, p, pb.NewSiblingsClient, pb.SiblingsClient.XDSStatus, r) {
 		if a.Err != nil {
@@ -78,7 +78,7 @@ func describeFailure(err error) string {
 }
 
 // OwnConfig returns the xDS resources that this replica serves to the requested clients.
-func (p *Server) OwnConfig(r *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
+func (p *Port) OwnConfig(r *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
 	out, size := &pb.XDSConfigResponse{}, 0
 	for config := range p.Configs(r.GetClient(), r.GetName()) {
 		if size += proto.Size(config); size > maxAnswer {
@@ -93,8 +93,8 @@ func tooLong() error {
 	return rpc.Error(codes.ResourceExhausted, "TOO_LONG", fmt.Sprintf("expected at most %d MiB of resources, found more; ask for one client by its ID, or for fewer resources with --name", maxAnswer>>20))
 }
 
-// RegionConfig is like [Server.OwnConfig], for all replicas of the region.
-func (p *Server) RegionConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
+// RegionConfig is like [Port.OwnConfig], for all replicas of the region.
+func (p *Port) RegionConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
 	out, err := p.OwnConfig(r)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (p *Server) RegionConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.
 
 // askSiblings calls a method of the other replicas of the region, and returns their replies ordered by name.
 func askSiblings[C, Q, A any](
-	ctx context.Context, p *Server, newClient func(grpc.ClientConnInterface) C,
+	ctx context.Context, p *Port, newClient func(grpc.ClientConnInterface) C,
 	method func(C, context.Context, Q, ...grpc.CallOption) (A, error), request Q,
 ) []membership.Reply[A] {
 	call := func(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (A, error) {

@@ -13,12 +13,12 @@ const module = "github.com/federator/federator/"
 // Groups of packages. As in the go command, "a/..." stands for a and every package below it.
 const (
 	tests     = " docs/... test/... "
-	utilities = ` internal/brief internal/lazyregexp internal/problem internal/wait internal/host/... internal/yamlfile internal/yamlfile
+	utilities = ` internal/brief internal/lazyregexp internal/problem internal/wait internal/host/... internal/yamlfile
 		internal/pemfile identity `
 	// values are the types and pure functions with which resolution works.
 	values = " catalog/... locality source/hostnames signals "
 	// serving answers clients from the catalog.
-	serving = " dns kube/imports locality/follow xds/... replica/xds bootstrap "
+	serving = " dns kube/imports locality/follow xds/... replica/xdsserver bootstrap "
 	// writing decides what the catalog holds.
 	writing = ` federation/state federation/gossip/... federation/consensus federation/publisher source source/file source/probe
 		kube/exports replica/intents peering/replication `

@@ -21,7 +21,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		bootstrap cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/demo
 		cmd/federator/internal/identity cmd/federator/internal/podagent cmd/federator/internal/service deploy docs
 		ingress/edgefilters ingress/ingressxds ingress/ratelimit machine/mesh machine/workloadapi mesh/eastwest/eastwestxds
-		mesh/egressxds mesh/sidecarxds replica replica/inpod replica/xds replica/xdsserver signals/health telemetry/cause
+		mesh/egressxds mesh/sidecarxds replica replica/inpod replica/xdsserver signals/health telemetry/cause
 		telemetry/envoystats telemetry/lrs telemetry/tap telemetry/taprelay test/internal/transparency xds/ir xds/relay
 		xds/translate xds/translate/grpc
 	`},

@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/ingress/compile"
 	"github.com/federator/federator/ingress/edgepolicy"
 	"github.com/federator/federator/ingress/ratelimit"
-	"github.com/federator/federator/replica/xds"
+	"github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/ingresstest"
 	"github.com/federator/federator/test/support/issuer"
@@ -36,11 +36,11 @@ type guarded struct {
 	http    client
 }
 
-func withRateLimits(c *xds.Config) {
+func withRateLimits(c *xdsserver.Config) {
 	c.Register = append(c.Register, ratelimit.New(ratelimit.Config{
 		Region:   ratelimit.Region{Siblings: func() []catalog.Replica { return nil }},
 		Gateways: c.Ingress,
-		Caller:   xds.CallerOf,
+		Caller:   xdsserver.CallerOf,
 		Metrics:  c.Metrics,
 	}).RegisterForEnvoys)
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/replica/xds"
+	"github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -75,7 +75,7 @@ func TestANewPolicyTakesEffectWhileTheReplicaLacksARegion(t *testing.T) {
 	g.start(t)
 	g.http.expect(t, "a", "http://private/")
 	link.cut(func() {
-		g.replica.SetRegionFacts(xds.RegionFacts{Missing: []string{"east"}})
+		g.replica.SetRegionFacts(xdsserver.RegionFacts{Missing: []string{"east"}})
 		g.protect(t, "private", nobody)
 	})
 	g.http.await(t, "403", "http://private/")

@@ -20,7 +20,7 @@ import (
 
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/compile"
-	"github.com/federator/federator/replica/xds"
+	xds "github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/ingresstest"
 	"github.com/federator/federator/test/support/must"

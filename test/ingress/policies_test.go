@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/replica/xds"
+	xds "github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/telemetry/lrs"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/ingresstest"

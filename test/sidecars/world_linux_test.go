@@ -33,7 +33,7 @@ import (
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/mesh/capture"
 	"github.com/federator/federator/mesh/localcatalog"
-	"github.com/federator/federator/replica/xds"
+	xds "github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/source/hostnames/lookup"
 	"github.com/federator/federator/telemetry/lrs"
 	"github.com/federator/federator/test/internal/cgroup"

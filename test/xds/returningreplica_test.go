@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/pb"
-	"github.com/federator/federator/replica/xds"
+	xds "github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/xdsserver"

@@ -21,7 +21,7 @@ import (
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/mesh/localcatalog"
 	"github.com/federator/federator/replica/builtin"
-	"github.com/federator/federator/replica/xds"
+	xds "github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/xdsserver"

@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/mesh/localcatalog"
-	"github.com/federator/federator/replica/xds"
+	xds "github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/test/support/must"
 )
 
