@@ -30,7 +30,7 @@ func (a Advertise) applyTo(record catalog.Replica) catalog.Replica {
 }
 
 // moveTo applies a to this replica's record, and writes replica.json if the record has changed.
-func (r *Replica) moveTo(a Advertise) error {
+func (r *trust) moveTo(a Advertise) error {
 	moved := a.applyTo(r.info.Replica)
 	if membership.SameRecord(moved, r.info.Replica) {
 		return nil

@@ -319,7 +319,7 @@ func (s *siblingsServer) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.Che
 	if _, err := s.registeredCaller(ctx); err != nil {
 		return nil, err
 	}
-	return s.r.operatorServer().CheckLocal(), nil
+	return s.r.operator.CheckLocal(), nil
 }
 
 // SignWorkload signs the certificate of a pod that the caller has attested.

@@ -15,7 +15,7 @@ const firstPublishWait = 30 * time.Second
 // to change its result.
 const firstProbesWait = 15 * time.Second
 
-// gaps remembers what [Replica.completeness] has seen so far.
+// gaps remembers what [sources.completeness] has seen so far.
 type gaps struct {
 	mu sync.Mutex
 	// wasComplete is set once the catalog has had every region. A region that joins later brings changes like any others, and
@@ -26,7 +26,7 @@ type gaps struct {
 }
 
 // completeness returns what the catalog may lack. It must not be called before the local region is loaded.
-func (r *Replica) completeness() completeness.State {
+func (r *sources) completeness() completeness.State {
 	now := time.Now()
 	known := completeness.State{
 		Obsolete:  r.isObsolete(),
@@ -62,15 +62,15 @@ func (r *Replica) completeness() completeness.State {
 	return known
 }
 
-// publicCompleteness is [Replica.completeness] for the public zone, whose clients are never pods.
-func (r *Replica) publicCompleteness() completeness.State {
+// publicCompleteness is [sources.completeness] for the public zone, whose clients are never pods.
+func (r *sources) publicCompleteness() completeness.State {
 	known := r.completeness()
 	known.Cluster = completeness.Current
 	return known
 }
 
 // isObsolete reports whether this replica cannot become current again without an operator.
-func (r *Replica) isObsolete() bool {
+func (r *storage) isObsolete() bool {
 	notMember, _, halted := r.region.Standing()
 	// While the log is replayed, the state may lack this replica only because its admission comes later.
 	appliedRemoval := !r.region.Confirmed().IsZero() && r.region.Self() == nil

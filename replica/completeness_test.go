@@ -36,7 +36,7 @@ func TestOnlyAReplicaInAPodWaitsForItsAPIServer(t *testing.T) {
 	cfg := Config{Services: writeServices(t, "10.0.0.1"), Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, freeAddress(t))}}
 	onMachine, inPod := initWithDNS(t), initWithDNS(t)
 	startWith(t, onMachine, cfg)
-	a := startReplica(t, inPod, cfg, time.Now, func(r *Replica) { r.pod = &Pod{} })
+	a := startReplica(t, inPod, cfg, time.Now, func(l *launch) { l.pod = &Pod{} })
 	await.True(t, waitTimeout, "the replica on a machine answers", func() bool { return dnsAnswersWith(t, onMachine.DNSAddress, "10.0.0.1") })
 	await.True(t, waitTimeout, "the one in a pod has found the outage, and its waits for other data are over", func() bool {
 		return a.kube.IsUnreachable() && a.ready.Loaded() && time.Since(a.started) > 2*startupWait

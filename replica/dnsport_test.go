@@ -131,7 +131,7 @@ func TestPortInUseErrorNamesProcess(t *testing.T) {
 	c.Listen.HTTP, c.Listen.Socket = "off", filepath.Join(t.TempDir(), "s")
 	for flag, address := range map[string]string{"--peer-address": p.PeerAddress, "--gossip-address": p.GossipAddress} {
 		freePort := occupy(t, address)
-		err := Run(t.Context(), c, slog.New(slog.DiscardHandler), nil)
+		err := Run(t.Context(), c, slog.New(slog.DiscardHandler), nil, Process{})
 		freePort()
 		for _, want := range []string{address, fmt.Sprintf("(process %d of user ", os.Getpid()), flag} {
 			if err == nil || !strings.Contains(err.Error(), want) {

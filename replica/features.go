@@ -1,25 +1,12 @@
 package replica
 
 import (
-	"context"
-	"errors"
-	"net"
-	"net/netip"
-	"time"
-
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/dataplane/tunnel"
-	"github.com/federator/federator/dns/counter"
-	"github.com/federator/federator/failover/alarms"
 	"github.com/federator/federator/failover/connprobe"
-	"github.com/federator/federator/failover/demand"
 	"github.com/federator/federator/failover/drillrun"
-	"github.com/federator/federator/failover/drillrun/testrequests"
 	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/failover/failback"
-	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/failover/rollout/errorfailover"
-	"github.com/federator/federator/failover/rollout/rolloutrun"
 	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/clusters"
@@ -29,7 +16,6 @@ import (
 	"github.com/federator/federator/federation/lostwrites"
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/pauses"
-	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/machine/hostendpoints"
 	"github.com/federator/federator/machine/leaserestore"
 	"github.com/federator/federator/machine/maintenancerun"
@@ -40,14 +26,9 @@ import (
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/replica/xdsclients"
-	"github.com/federator/federator/signals/health"
-	"github.com/federator/federator/signals/loadreport"
 	"github.com/federator/federator/source/hostnames/lookup"
-	"github.com/federator/federator/telemetry/callgraph"
 	"github.com/federator/federator/telemetry/checkerrors"
-	"github.com/federator/federator/telemetry/endpointhistory"
 	"github.com/federator/federator/telemetry/endpointload"
-	"github.com/federator/federator/telemetry/lookups"
 )
 
 // listFeatures builds every feature from the replica's components. A new feature adds one entry here.
@@ -56,7 +37,6 @@ func (r *Replica) listFeatures() []feature.Feature {
 	region := r.info.Replica.Region
 	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance} // Meta names the caller of a write
 	appliedHosts := hostendpoints.NewApplied(r.info.Replica, r.catalog, r.region, lookup.System, r.log)
-	monitorHealth := func(ctx context.Context) error { return r.health.Run(ctx, r.operatorServer().Examine) }
 	store := &objectapi.Store{
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Started: r.started, Now: r.clock.Now,
 		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
@@ -124,7 +104,6 @@ func (r *Replica) listFeatures() []feature.Feature {
 		feature.Feature{Snapshot: r.certs.Superseded.Snapshot},
 		feature.Feature{Snapshot: func() feature.Snapshot { return &r.probeFault.checks }},
 		xdsclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
-		feature.Feature{Run: []func(context.Context) error{monitorHealth}},
 	)
 }
 
@@ -136,60 +115,4 @@ func (r *Replica) egressGrants() *grants.Publisher {
 		p.Leading = r.kube.Writer.Leading
 	}
 	return p
-}
-
-// openFeatures builds the parts of features that other components use, such as xDS and Kubernetes.
-func (r *Replica) openFeatures() error {
-	dialer := tunnel.Dialer{TLS: r.tls(), Guard: r.guard, Dial: r.addrs.MarkOffline(new(net.Dialer).DialContext)}
-	connect := func(address, spiffeID string) eastwest.Client { return dialer.NewClient(address, spiffeID) }
-	r.gateways = eastwest.NewMonitor(r.catalog, connect, r.log)
-	r.load = loadreport.NewExchange(loadreport.Config{
-		Store: loadreport.NewStore(), Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
-		Members: r.members, Dial: r.dialAfterReplication, Metrics: r.metrics, Names: serviceNames{r},
-	})
-	r.external = external.NewDirectory(r.catalog, r.cfg.Zone, lookup.System, r.log)
-	r.drills.Calls = &callgraph.Exchange{
-		TrustDomain: r.info.TrustDomain, Catalog: r.catalog, Members: r.members, Peers: r.peers, Load: r.load.Store, External: r.external,
-	}
-	r.outside = &outside.Exchange{
-		Server: outside.NewServer(r.catalog, r.completeness, r.log), Members: r.members, Peers: r.peers,
-		Alive: func(replica string) bool { return r.gossip.Alive(replica) },
-	}
-	r.drills.Polls = r.outside.PollsOf
-	r.history = endpointhistory.New(r.clock.Now())
-	r.lookups = &lookups.Exchange{
-		Counter: counter.New(), Started: time.Now(), Zone: r.cfg.Zone, Members: r.members, Peers: r.peers,
-		Alive: r.gossip.Alive, Withdrawal: r.history.Withdrawal,
-	}
-	lookedUp := func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string {
-		return r.lookups.InRegion(ctx).Callers(since)
-	}
-	r.demand = demand.NewExchange(demand.Config{
-		Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial, LookedUp: lookedUp,
-		Query: func(ctx context.Context, server, query string) (float64, error) {
-			return alarms.QueryNamed(ctx, r.cfg.AlarmCredentials, server, query)
-		},
-	})
-	r.drills.LookedUp = lookedUp
-	r.drills.Tests = testrequests.NewSender(r.catalog, func(name catalog.ServiceName) []netip.Addr {
-		if r.kube == nil {
-			return nil
-		}
-		return r.kube.VIPs.Lookup(name)
-	})
-	r.health = health.NewMonitor(r.catalog, r.log)
-	r.rollouts = &rolloutrun.Runner{
-		Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.load.Store, Log: r.log,
-		AlarmCredentials: r.cfg.AlarmCredentials,
-	}
-	return errors.Join(
-		r.metrics.Register(r.gateways.Collector()),
-		r.metrics.Register(errorfailover.NewCollector(r.catalog, r.info.Replica.Region)),
-		r.metrics.Register(whatif.NewCollector(r.catalog)),
-		r.metrics.Register(r.outside.Server.Collector()),
-		r.metrics.Register(r.lookups.Collector()),
-		r.metrics.Register(r.health.Collector()),
-		r.metrics.Register(health.ObjectivesCollector(r.objectives)),
-		r.rollouts.Register(r.metrics),
-	)
 }

@@ -27,8 +27,6 @@ type follower struct {
 
 	// keepsCache is true if the replica has lost its Raft log but not its cached catalog, which lists it under its old disk ID.
 	keepsCache bool
-	// membersChanged is called when a replica or region may have changed.
-	membersChanged func()
 	// importsChanged tells the importer to call [follower.imports] again.
 	importsChanged chan struct{}
 
@@ -38,7 +36,8 @@ type follower struct {
 	repair chan struct{}
 }
 
-func (f *follower) run(ctx context.Context) error {
+// run follows the Raft state until ctx ends. It calls membersChanged when a replica or region may have changed.
+func (f *follower) run(ctx context.Context, membersChanged func()) error {
 	raftChanged, stop := f.region.Subscribe()
 	defer stop()
 	watch := f.catalog.Watch()
@@ -53,7 +52,7 @@ func (f *follower) run(ctx context.Context) error {
 		}
 		if checkMembers {
 			known = f.followMembers(known)
-			f.membersChanged()
+			membersChanged()
 		}
 		select {
 		case <-ctx.Done():

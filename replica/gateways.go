@@ -8,7 +8,7 @@ import (
 
 // tunnelTo returns the tunnel for probing a region in another network, through the east-west gateways. If there is no path, the
 // tunnel is nil, and blocked reports whether the fault is known to be beyond the local gateways.
-func (r *Replica) tunnelTo(region string) (_ reachability.Tunnel, blocked bool) {
+func (r *featureParts) tunnelTo(region string) (_ reachability.Tunnel, blocked bool) {
 	t, blocked := r.gateways.TunnelTo(region)
 	if t == nil {
 		return nil, blocked // a nil pointer in the interface would not equal nil

@@ -12,30 +12,11 @@ import (
 	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/ingress/acme"
-	"github.com/federator/federator/ingress/compile"
 	"github.com/federator/federator/ingress/ingresscheck"
-	"github.com/federator/federator/ingress/publicdns"
 	"github.com/federator/federator/ingress/ratelimit"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/replica/xdsserver"
 )
-
-// openIngress creates the store of the Gateways that this replica serves, and the zone that publishes them in public DNS.
-func (r *Replica) openIngress() error {
-	cluster := "" // stays empty if this replica does not serve its Kubernetes cluster's Gateways
-	if r.cfg.Kubernetes.Ingress.Enabled {
-		cluster = r.info.Replica.Cluster
-	}
-	r.ingress = compile.NewFollower(r.catalog, cluster)
-	replicas := publicdns.Replicas{
-		Self:    r.info.Replica,
-		All:     r.members.All,
-		Connect: r.peers.Client,
-		Own:     func() []publicdns.Connection { return publicdns.Connections(r.xds.Ingresses()) },
-	}
-	r.publicZone = publicdns.NewZone(r.cfg.PublicDNS, replicas, r.ingress.Store, r.catalog, r.log)
-	return nil
-}
 
 // ingressFeatures connects the checks of Gateways, regional rate limits, the reports on JWKS, and ACME challenges.
 func (r *Replica) ingressFeatures() []feature.Feature {

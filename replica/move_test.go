@@ -281,7 +281,7 @@ func TestProcessMovedAppliesDNSAddressAndZone(t *testing.T) {
 	done := make(chan error, 1)
 	var noPod *Pod
 	go func() {
-		done <- RunIn(t.Context(), config, slog.New(slog.DiscardHandler), noPod, Process{Moved: moved})
+		done <- Run(t.Context(), config, slog.New(slog.DiscardHandler), noPod, Process{Moved: moved})
 	}()
 	t.Cleanup(func() {
 		if err := <-done; err != nil {

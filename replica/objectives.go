@@ -8,7 +8,7 @@ import (
 
 // objectives returns the service level objectives that policies set. If a name is both an exported service and a Service of the
 // local cluster, the exported one takes precedence.
-func (r *Replica) objectives() map[catalog.ServiceName]*traffic.Objective {
+func (r *featureParts) objectives() map[catalog.ServiceName]*traffic.Objective {
 	all := map[catalog.ServiceName]*traffic.Objective{}
 	if r.kube != nil && r.kube.Local != nil {
 		all = r.kube.Local.Objectives()

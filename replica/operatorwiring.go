@@ -13,7 +13,6 @@ import (
 	"github.com/federator/federator/ingress/ingresscheck"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/kube"
-	"github.com/federator/federator/locality"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/replica/diagnose"
 	"github.com/federator/federator/replica/operator"
@@ -54,11 +53,9 @@ func (r *Replica) operatorServer() *operator.Server {
 		Now: r.clock.Now, Log: r.log,
 	}
 	// Ramp says how far traffic has returned to recovered localities. DNS and xDS each track that for their own answers.
-	c.Ramp = func(service catalog.ServiceName) locality.Factors {
-		if r.dns == nil { // checked at each call, because the DNS server is optional and is opened after this server
-			return r.xds.Ramp(service)
-		}
-		return r.dns.Ramp(service)
+	c.Ramp = r.xds.Ramp
+	if r.dns != nil {
+		c.Ramp = r.dns.Ramp
 	}
 	rights := cmp.Or(r.pod, &Pod{}).Rights // tracks denied RBAC permissions; nil outside a pod
 	if r.kube != nil {

@@ -42,12 +42,10 @@ func (r *Replica) overloadedParts() overload.Snapshot {
 	}
 }
 
-func (r *Replica) isSlow(peer catalog.Replica) bool { return r.gossip.Slow(peer.Region, peer.Name) }
-
 // dialAfterReplication connects to a replica for an exchange that can wait. While either replica lacks CPU, the replication stream
 // gets its handshake first, because a region counts as reachable again only when that stream has caught up.
-func (r *Replica) dialAfterReplication(ctx context.Context, to catalog.Replica) (grpc.ClientConnInterface, io.Closer, error) {
-	if r.isSlow(to) && !r.importer.Synced(to.Region) {
+func (r *network) dialAfterReplication(ctx context.Context, to catalog.Replica) (grpc.ClientConnInterface, io.Closer, error) {
+	if r.lateGossip.isSlow(to) && !r.importer.Synced(to.Region) {
 		return nil, nil, status.Error(codes.Unavailable, "the replica answers slowly, and replication has not caught up")
 	}
 	return r.peers.Dial(ctx, to)

@@ -10,7 +10,7 @@ import (
 	"github.com/federator/federator/peering/replication"
 )
 
-// reach tells the components which other regions are reachable, from heartbeats and replication streams. openGossip fills it.
+// reach tells the components which other regions are reachable, from heartbeats and replication streams.
 type reach struct {
 	members  *membership.Members
 	gossip   *gossip.Gossip
@@ -64,7 +64,7 @@ const streamIdle = 5 * time.Second
 
 // reachableOnlyByUDP returns the replicas that answer heartbeats, while replication or Raft does not work with their region.
 // Heartbeats are small, so the cause may be a network that drops large packets.
-func (r *Replica) reachableOnlyByUDP() []catalog.Replica {
+func (r *network) reachableOnlyByUDP() []catalog.Replica {
 	_, getsNoChanges, _ := r.region.Standing()
 	_, hasLeader := r.region.Leader()
 	tcpBroken := map[string]bool{}

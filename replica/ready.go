@@ -28,7 +28,7 @@ const (
 )
 
 // serveClients starts DNS and xDS once the local region is loaded. It waits only a limited time for anything else, because a
-// replica must start while other replicas and regions are down. [Replica.completeness] tells DNS what is still lacking.
+// replica must start while other replicas and regions are down. [sources.completeness] tells DNS what is still lacking.
 func (r *Replica) serveClients(ctx context.Context) error {
 	if !awaitStartup(ctx, r.follower.isPastAdmission) {
 		return nil
@@ -121,7 +121,7 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 
 // sourceKnown reports whether the services of the local cluster are loaded, if the replica has a source. After
 // a restart the stored services suffice, and DNS does not wait until the source is read again.
-func (r *Replica) sourceKnown() bool {
+func (r *sources) sourceKnown() bool {
 	var set *catalog.EndpointSet
 	r.region.Read(func(s *state.State) { set = s.AnySet(r.info.Replica.Cluster) })
 	inCatalog := set != nil && r.catalog.Set(r.info.Replica.Region, set.SetKey) != nil
@@ -134,7 +134,7 @@ func (r *Replica) sourceKnown() bool {
 // awaitsCluster reports whether DNS must stay closed, because the pods and clusterset IPs of the local Kubernetes cluster are not
 // listed yet. The cluster's DNS then asks another replica, or serves its last answer. A replica outside a pod may also be the DNS
 // server of machines, so it does not wait for an API server that is down. It refuses only the queries that depend on it.
-func (r *Replica) awaitsCluster() bool {
+func (r *sources) awaitsCluster() bool {
 	return r.kube != nil && r.kube.IsListing() && (r.pod != nil || !r.kube.IsUnreachable())
 }
 

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/enroll"
@@ -97,7 +96,7 @@ func startWith(t *testing.T, p Place, cfg Config) *agent {
 	return startReplica(t, p, cfg, time.Now)
 }
 
-func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time, changes ...func(*Replica)) *agent {
+func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time, changes ...func(*launch)) *agent {
 	t.Helper()
 	level := slog.LevelError
 	if testing.Verbose() {
@@ -115,12 +114,14 @@ func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time,
 	cfg.Listen.HTTP = "off"
 	cfg.Listen.Socket = socket
 	cfg = cfg.WithDefaults()
-	r := &Replica{cfg: cfg, wallClock: wallClock, dir: datadir.Dir(cfg.DataDir), started: time.Now(), founded: make(chan struct{})}
+	l := newLaunch(cfg)
+	l.wallClock = wallClock
 	for _, change := range changes {
-		change(r)
+		change(l)
 	}
-	if err := r.open(t.Context(), log); err != nil {
-		_ = r.close()
+	r, err := l.open(t.Context(), log)
+	if err != nil {
+		_ = l.close()
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

@@ -45,7 +45,7 @@ func (e exports) Snapshot(region string) (catalog.Snapshot, bool) {
 }
 
 // isLeaderless reports whether this replica's copy of a region gets no changes from a Raft leader.
-func (r *Replica) isLeaderless(region string) bool {
+func (r *network) isLeaderless(region string) bool {
 	if region != r.info.Replica.Region {
 		return slices.ContainsFunc(r.importer.Status(), func(l replication.LinkStatus) bool { return l.Region == region && l.Leaderless })
 	}
@@ -55,7 +55,7 @@ func (r *Replica) isLeaderless(region string) bool {
 
 // holdHealth keeps gossiped health changes from expiring while a region's replicated records are out of date. Otherwise the older
 // records would bring a failed endpoint back.
-func (r *Replica) holdHealth(context.Context) error {
+func (r *network) holdHealth(context.Context) error {
 	var outdated []string
 	if self := r.info.Replica.Region; r.isLeaderless(self) {
 		outdated = append(outdated, self)
@@ -70,7 +70,7 @@ func (r *Replica) holdHealth(context.Context) error {
 }
 
 // contentChecks is the feature that compares digests, to verify that copies of a region at the same version are equal.
-func (r *Replica) contentChecks() feature.Feature {
+func (r *network) contentChecks() feature.Feature {
 	detector := r.follower.rollback
 	verifyCache := func(ctx context.Context) error {
 		return detector.VerifyCache(ctx, r.tee.Feed, func() { wait.Wake(r.follower.repair) })

@@ -3,13 +3,12 @@ package replica
 import (
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/federation/publisher"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 var restartedSet = catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
@@ -25,22 +24,15 @@ func startWithSnapshot(t *testing.T) *agent {
 	return a
 }
 
-// reopen stops a replica and opens it again, without running its components.
-func reopen(t *testing.T, a *agent) *Replica {
+// reopen stops a replica and opens its storage again, without running its components.
+func reopen(t *testing.T, a *agent) *storage {
 	t.Helper()
 	if err := a.stop(); err != nil {
 		t.Fatal(err)
 	}
-	r := &Replica{cfg: a.cfg, dir: datadir.Dir(a.cfg.DataDir), started: time.Now()}
-	t.Cleanup(func() { _ = r.close() })
-	if err := r.openDirectory(slog.New(slog.DiscardHandler)); err != nil {
-		t.Fatal(err)
-	}
-	err := inOrder(r.openIdentity, func() error { return r.openPort(t.Context()) }, r.openStorage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
+	l := newLaunch(a.cfg)
+	t.Cleanup(func() { _ = l.close() })
+	return must.Get(openStorage(t.Context(), must.Get(openTrust(t.Context(), l, slog.New(slog.DiscardHandler)))))
 }
 
 // To save memory, the catalog and the Raft state must point to the same endpoint set, although they are loaded from different files.
@@ -59,7 +51,7 @@ func TestRestartSharesSetsWithRaftState(t *testing.T) {
 func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	t.Parallel()
 	// The replica belongs to the region west, and has one stored service.
-	r := reopen(t, startWithSnapshot(t))
+	r := &sources{featureParts: &featureParts{network: &network{storage: reopen(t, startWithSnapshot(t))}}}
 	r.publisher = publisher.New(publisher.Config{Feeds: []*publisher.Feed{{Origin: "file"}}}, nil, r.metrics) // not read yet
 	if !r.sourceKnown() {
 		t.Error("DNS waits although the cluster's services are stored")

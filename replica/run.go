@@ -25,7 +25,7 @@ import (
 // All loops start together, and each waits for what it needs. None may wait indefinitely for another region, because a replica
 // must start while the others are down. At shutdown a leader tries to hand over without waiting for the loops, so that the
 // region need not wait for an election timeout. Raft and the cache stay open until every loop has returned, because a loop
-// may still be writing. [Replica.close] stops them, and releases the directory's lock last.
+// may still be writing. [launch.close] stops them, and releases the directory's lock last.
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.info.Replica.Cluster, "peer", r.port.Addr(), "build", r.info.Replica.Build)
 	g, ctx := errgroup.WithContext(r.schedule.In(ctx)) // lets the periodic loops share their wake-ups
@@ -106,7 +106,9 @@ func (r *Replica) loops() []func(context.Context) error {
 		// Certificates.
 		r.certs.FollowTrust, r.certs.Renewer.Run, r.certs.ApplyLeafLifetime, r.certs.Recertify, r.rotator.FollowSecrets, r.refusals.Run,
 		// From the sources to the clients.
-		r.publisher.Run, r.follower.run, r.follower.advanceClock, r.importer.Run, r.cache.Run, r.observer.Run, r.serveClients,
+		r.publisher.Run, r.follower.advanceClock, r.importer.Run, r.cache.Run, r.observer.Run, r.serveClients,
+		func(ctx context.Context) error { return r.follower.run(ctx, r.gateways.Notify) },
+		func(ctx context.Context) error { return r.health.Run(ctx, r.operator.Examine) },
 		func(ctx context.Context) error { return r.panics.Run(ctx, r.members.Self, r.catalog) },
 		// The process.
 		r.applyReloads, limitHeapGrowth,

@@ -16,12 +16,11 @@ import (
 	"github.com/federator/federator/replica/preview"
 )
 
-// injection is the feature that adds sidecars to the cluster's pods, and gives them long-lived certificates.
+// injection is the feature that adds sidecars to the cluster's pods.
 func (r *Replica) injection() feature.Feature {
 	if !r.cfg.Kubernetes.Sidecars.Enabled {
 		return feature.Feature{}
 	}
-	r.admission.Sidecars = r.cfg.Kubernetes.Sidecars // admission issues those certificates
 	self := r.info.Replica
 	core := r.kube.API.CoreInformers.Core().V1()
 	server := &webhook.Server{

@@ -35,7 +35,7 @@ func (r *Replica) taps(meta func(context.Context) state.Meta) feature.Feature {
 }
 
 // countLoad adds an xDS client's load report to the traffic statistics, and to the demand of the client's zone.
-func (r *Replica) countLoad(report lrs.Report) {
+func (r *featureParts) countLoad(report lrs.Report) {
 	report.CountIn(r.load)
 	r.demand.Count(catalog.Locality{Region: report.ClientRegion, Zone: report.ClientZone}, func(yield func(demand.Load) bool) {
 		for _, l := range report.Loads {
@@ -50,7 +50,7 @@ func (r *Replica) countLoad(report lrs.Report) {
 }
 
 // serviceNames tells "federator top" which services clients can call.
-type serviceNames struct{ r *Replica }
+type serviceNames struct{ r *featureParts }
 
 // Exists reports whether name is a Service of the local cluster, a federated service or an external service.
 func (n serviceNames) Exists(name catalog.ServiceName) bool {

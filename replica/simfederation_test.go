@@ -20,7 +20,6 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/sockets"
@@ -351,19 +350,15 @@ func (f *simFederation) start(n *simNode) {
 	cfg.Advertise.Peer = n.place.PeerAddress
 	cfg.Listen.HTTP = "off"
 	cfg.Listen.Socket = filepath.Join(os.DevNull, "socket") // cannot be opened; a real socket would stop the virtual clock
-	r := &Replica{
-		cfg:         cfg.WithDefaults(),
-		dir:         datadir.Dir(cfg.DataDir),
-		started:     time.Now(),
-		founded:     make(chan struct{}),
-		wallClock:   n.now,
-		beforeWrite: n.disk.beforeWrite,
-	}
+	l := newLaunch(cfg.WithDefaults())
+	l.wallClock = n.now
+	l.beforeWrite = n.disk.beforeWrite
 	n.host = f.network.Host(n.addr)
 	ctx, cancel := context.WithCancel(sockets.With(context.Background(), n.host))
-	if err := r.open(ctx, slog.New(slog.NewTextHandler(&f.logs, nil))); err != nil {
+	r, err := l.open(ctx, slog.New(slog.NewTextHandler(&f.logs, nil)))
+	if err != nil {
 		cancel()
-		f.t.Fatalf("%s does not start: %v", n, errors.Join(err, r.close()))
+		f.t.Fatalf("%s does not start: %v", n, errors.Join(err, l.close()))
 	}
 	if n.resumes {
 		r.follower.rollback.Started = f.began

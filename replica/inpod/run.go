@@ -375,7 +375,7 @@ func (r *runner) serve(ctx context.Context) error {
 	}
 	g.Go(func() error {
 		defer stop()
-		return replica.RunIn(running, r.Config, r.Log, thisPod, r.Process)
+		return replica.Run(running, r.Config, r.Log, thisPod, r.Process)
 	})
 	inviter := &pod.Inviter{Core: r.Pod.Core, Self: r.Pod.Self, Membership: agent, Log: r.Log,
 		Now: time.Now, Every: r.Pod.Every, Patience: r.Patience}

@@ -37,7 +37,7 @@ logs which changes require a restart.`,
 			klog.SetSlogLogger(log) // redirect client-go's log
 			process := flags.reloader(cmd.Flags(), config, log, level).follow(cmd.Context(), systemd.Of(a.Env))
 			process.Metrics = a.DroppedLogLines()
-			err = replica.RunIn(cmd.Context(), config, log, nil, process)
+			err = replica.Run(cmd.Context(), config, log, nil, process)
 			if errors.Is(err, replica.ErrLeft) { // an operator removed this replica
 				return nil
 			}

@@ -1,0 +1,185 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/dataplane/tunnel"
+	"github.com/federator/federator/dns/counter"
+	"github.com/federator/federator/failover/alarms"
+	"github.com/federator/federator/failover/demand"
+	"github.com/federator/federator/failover/drillrun"
+	"github.com/federator/federator/failover/drillrun/testrequests"
+	"github.com/federator/federator/failover/rollout/errorfailover"
+	"github.com/federator/federator/failover/rollout/rolloutrun"
+	"github.com/federator/federator/failover/whatif"
+	"github.com/federator/federator/ingress/compile"
+	"github.com/federator/federator/ingress/publicdns"
+	"github.com/federator/federator/kinds/egress/external"
+	"github.com/federator/federator/kube"
+	"github.com/federator/federator/mesh/eastwest"
+	"github.com/federator/federator/replica/kubecluster"
+	"github.com/federator/federator/replica/xdsserver"
+	"github.com/federator/federator/signals/health"
+	"github.com/federator/federator/signals/loadreport"
+	"github.com/federator/federator/source/hostnames/lookup"
+	"github.com/federator/federator/telemetry/callgraph"
+	"github.com/federator/federator/telemetry/endpointhistory"
+	"github.com/federator/federator/telemetry/lookups"
+)
+
+// featureParts is the fourth stage of a [Replica]: the parts of features that other components use. A feature that nothing else uses
+// has no field here, and is built in features.go.
+type featureParts struct {
+	*network
+
+	gateways *eastwest.Monitor
+	external *external.Directory
+	ingress  *compile.Follower
+	history  *endpointhistory.History
+	lookups  *lookups.Exchange
+	demand   *demand.Exchange
+	health   *health.Monitor
+
+	signals  *loadreport.Store
+	drills   *drillrun.Runner
+	rollouts *rolloutrun.Runner
+	kube     *kubecluster.Cluster // nil without Kubernetes
+	load     *loadreport.Exchange
+
+	queues     callQueues
+	xds        *xdsserver.Port
+	publicZone *publicdns.Zone
+}
+
+func openFeatureParts(n *network) (*featureParts, error) {
+	r := &featureParts{network: n, signals: loadreport.NewStore(), queues: newCallQueues()}
+	return r, inOrder(r.openViews, r.openFailover, r.openKubernetes, r.openLoad, r.openXDS, r.openPublicZone)
+}
+
+// openViews builds what follows only from the catalog and the other replicas.
+func (r *featureParts) openViews() error {
+	dialer := tunnel.Dialer{TLS: r.tls(), Guard: r.guard, Dial: r.addrs.MarkOffline(new(net.Dialer).DialContext)}
+	connect := func(address, spiffeID string) eastwest.Client { return dialer.NewClient(address, spiffeID) }
+	r.gateways = eastwest.NewMonitor(r.catalog, connect, r.log)
+	r.external = external.NewDirectory(r.catalog, r.cfg.Zone, lookup.System, r.log)
+	cluster := "" // stays empty if this replica does not serve its Kubernetes cluster's Gateways
+	if r.cfg.Kubernetes.Ingress.Enabled {
+		cluster = r.info.Replica.Cluster
+	}
+	r.ingress = compile.NewFollower(r.catalog, cluster)
+	r.history = endpointhistory.New(r.clock.Now())
+	r.lookups = &lookups.Exchange{
+		Counter: counter.New(), Started: time.Now(), Zone: r.cfg.Zone, Members: r.members, Peers: r.peers,
+		Alive: r.gossip.Alive, Withdrawal: r.history.Withdrawal,
+	}
+	r.health = health.NewMonitor(r.catalog, r.log)
+	return errors.Join(
+		r.metrics.Register(r.gateways.Collector()),
+		r.metrics.Register(r.lookups.Collector()),
+		r.metrics.Register(r.health.Collector()),
+	)
+}
+
+// openFailover builds the demand of services, and the runners of drills and rollouts.
+func (r *featureParts) openFailover() (err error) {
+	lookedUp := func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string {
+		return r.lookups.InRegion(ctx).Callers(since)
+	}
+	r.demand = demand.NewExchange(demand.Config{
+		Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial, LookedUp: lookedUp,
+		Query: func(ctx context.Context, server, query string) (float64, error) {
+			return alarms.QueryNamed(ctx, r.cfg.AlarmCredentials, server, query)
+		},
+	})
+	r.drills = &drillrun.Runner{Region: r.region, Members: r.members, Peers: r.peers, Catalog: r.catalog, Gate: r.peers.Dialer.Gate, Log: r.log}
+	r.drills.AlarmCredentials = r.cfg.AlarmCredentials
+	if r.drills.Metrics, err = drillrun.NewMetrics(r.metrics); err != nil {
+		return err
+	}
+	const noPreviousDrill = ""
+	r.drills.CutOff(noPreviousDrill) // blocks the other regions again if the cache shows a running isolation drill
+	r.drills.LookedUp = lookedUp
+	r.drills.Calls = &callgraph.Exchange{
+		TrustDomain: r.info.TrustDomain, Catalog: r.catalog, Members: r.members, Peers: r.peers, Load: r.signals, External: r.external,
+	}
+	r.rollouts = &rolloutrun.Runner{
+		Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.signals, Log: r.log,
+		AlarmCredentials: r.cfg.AlarmCredentials,
+	}
+	return errors.Join(
+		r.metrics.Register(errorfailover.NewCollector(r.catalog, r.info.Replica.Region)),
+		r.metrics.Register(whatif.NewCollector(r.catalog)),
+		r.rollouts.Register(r.metrics),
+	)
+}
+
+func (r *featureParts) openKubernetes() (err error) {
+	k := r.cfg.Kubernetes
+	if !k.Enabled {
+		return nil
+	}
+	r.kube, err = kubecluster.Open(kubecluster.Config{
+		Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace,
+		Rights: cmp.Or(r.pod, &Pod{}).Rights, Sidecars: k.Sidecars.Enabled,
+		Ingress: r.ingress.Store, External: r.external, TLS: r.tls(), Resolvers: r.cfg.DNS.ClusterResolvers,
+		Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded,
+		PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
+	})
+	return err
+}
+
+// clustersetIPs returns the addresses that a service has in the local Kubernetes cluster.
+func (r *featureParts) clustersetIPs(name catalog.ServiceName) []netip.Addr {
+	if r.kube == nil {
+		return nil
+	}
+	return r.kube.VIPs.Lookup(name)
+}
+
+// openLoad builds what measures calls. It also knows the Services of the local Kubernetes cluster.
+func (r *featureParts) openLoad() error {
+	r.load = loadreport.NewExchange(loadreport.Config{
+		Store: r.signals, Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
+		Members: r.members, Dial: r.dialAfterReplication, Metrics: r.metrics, Names: serviceNames{r},
+	})
+	r.drills.Tests = testrequests.NewSender(r.catalog, r.clustersetIPs)
+	return r.metrics.Register(health.ObjectivesCollector(r.objectives))
+}
+
+func (r *featureParts) openXDS() error {
+	host, _, err := net.SplitHostPort(r.port.Addr().String())
+	r.xds = &xdsserver.Port{
+		Members: r.members, Peers: r.peers, TLS: r.tls(), Guard: r.guard, Host: host, Number: r.names.xdsPort,
+		SharedName: r.names.xds, InPod: r.pod != nil, Advertised: r.names.xdsAddress,
+		Removed: func() bool { return r.departure.isRemoved() || r.isObsolete() },
+	}
+	r.xds.Server = xdsserver.New(xdsserver.Config{
+		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Zone: r.cfg.Zone, Catalog: r.catalog, Log: r.log, Metrics: r.metrics,
+		Reported:         r.countLoad,
+		ServerOptions:    r.queues.streams.ServerOptions(),
+		GatewayNamespace: r.names.namespace, Local: r.kube.Directory(), Ingress: r.ingress.Store, External: r.external,
+		Signals: r.load.ReceiveGolden, SyncIngress: r.ingress.Sync, PodZone: r.kube.PodZone,
+	})
+	if r.kube != nil {
+		r.xds.Refused = r.kube.TellRefusal
+	}
+	return err
+}
+
+// openPublicZone builds the zone that publishes the Gateways in public DNS.
+func (r *featureParts) openPublicZone() error {
+	replicas := publicdns.Replicas{
+		Self:    r.info.Replica,
+		All:     r.members.All,
+		Connect: r.peers.Client,
+		Own:     func() []publicdns.Connection { return publicdns.Connections(r.xds.Ingresses()) },
+	}
+	r.publicZone = publicdns.NewZone(r.cfg.PublicDNS, replicas, r.ingress.Store, r.catalog, r.log)
+	return nil
+}
