@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/install/corefile"
+	"github.com/federator/federator/install/clusterdns"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
@@ -76,7 +76,7 @@ func ReadDNS(ctx context.Context, c *laptop.Cluster, f DNSFacts) Reading {
 	if f.addOn != nil {
 		return Reading{ofAddOn: true}
 	}
-	parsed, err := corefile.Parse(f.Corefile)
+	parsed, err := clusterdns.ParseCorefile(f.Corefile)
 	if err != nil || !parsed.Reloads() {
 		return Reading{}
 	}

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/install/clusterdns"
-	"github.com/federator/federator/install/corefile"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/connectiontest"
@@ -131,9 +130,9 @@ func (f *DNSFacts) examineCorefile(l *problemList, at installed.Target, zone str
 	const effect = "; CoreDNS will fail when it restarts, and then no name resolves"
 	found := ""
 	action := "correct the Corefile; " + at.Federator("dns delete", "") + " removes federator's rule from it"
-	_, parseErr := corefile.Parse(f.Corefile)
+	_, parseErr := clusterdns.ParseCorefile(f.Corefile)
 	if parseErr == nil {
-		_, parseErr = corefile.Parse(f.Custom[customKey])
+		_, parseErr = clusterdns.ParseCorefile(f.Custom[customKey])
 	}
 	switch {
 	case f.oldCoreDNS != "" && f.addOn == nil && strings.Contains(f.markedBlock(), "serve_stale"): // that version is too old for the cache

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/federator/federator/install/clusterdns"
-	"github.com/federator/federator/install/corefile"
 	"github.com/federator/federator/kube/installed"
 )
 
@@ -14,7 +13,7 @@ import (
 // forwards the zone to federator's Service, at 10.96.0.9.
 func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 	service := []netip.Addr{netip.MustParseAddr("10.96.0.9")}
-	withRule, err := corefile.Add(plainCorefile, corefile.Stub{Zone: DefaultZone, To: service})
+	withRule, err := clusterdns.AddToCorefile(plainCorefile, clusterdns.Stub{Zone: DefaultZone, To: service})
 	if err != nil {
 		t.Fatal(err)
 	}

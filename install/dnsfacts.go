@@ -18,7 +18,6 @@ import (
 	"k8s.io/client-go/discovery"
 
 	"github.com/federator/federator/install/clusterdns"
-	"github.com/federator/federator/install/corefile"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -87,7 +86,7 @@ func LookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
 	if f.Corefile != "" {
 		f.lookAtCoreDNS(ctx, c)
 	}
-	if parsed, err := corefile.Parse(f.Corefile); err == nil {
+	if parsed, err := clusterdns.ParseCorefile(f.Corefile); err == nil {
 		f.Includes = parsed.IncludesServers()
 	}
 	if custom, err := system.Get(ctx, customName, metav1.GetOptions{}); err == nil {
@@ -176,7 +175,7 @@ func (f *DNSFacts) Has(zone string) (installed, upToDate bool) {
 		return installed, found && f.addOn.Zone == zone && clusterdns.SameServers(servers, f.Service)
 	}
 	text := f.editedText()
-	if !corefile.Marked(text) {
+	if !clusterdns.Marked(text) {
 		return false, false
 	}
 	want, err := f.addRule(text, zone)
@@ -194,7 +193,7 @@ func (f *DNSFacts) editedText() string {
 // addRule adds federator's server block to a text. An old CoreDNS gets the block without the cache plugin.
 func (f *DNSFacts) addRule(text, zone string) (string, error) {
 	stub := f.stub(zone)
-	added, err := corefile.Add(text, stub)
+	added, err := clusterdns.AddToCorefile(text, stub)
 	if f.oldCoreDNS != "" {
 		added = strings.Replace(added, stub.Block(), cachePlugin.ReplaceAllString(stub.Block(), ""), 1)
 	}
@@ -210,9 +209,9 @@ func (f *DNSFacts) lacksCache(zone string) bool {
 }
 
 // stub returns the forwarding rule, on the port that the cluster's DNS serves.
-func (f *DNSFacts) stub(zone string) corefile.Stub {
-	s := corefile.Stub{Zone: zone, To: f.Service}
-	if parsed, err := corefile.Parse(f.Corefile); err == nil {
+func (f *DNSFacts) stub(zone string) clusterdns.Stub {
+	s := clusterdns.Stub{Zone: zone, To: f.Service}
+	if parsed, err := clusterdns.ParseCorefile(f.Corefile); err == nil {
 		s.Port = parsed.Port()
 	}
 	return s
@@ -249,9 +248,9 @@ func (c *Change) None() bool { return c.Before == c.After && !c.Delete }
 // Diff formats the change as a unified diff.
 func (c *Change) Diff() string {
 	if c.edit != nil {
-		return fmt.Sprintf("%s, %s:\n%s", c.edit.Kind, c.Key, corefile.Diff(c.Before, c.After))
+		return fmt.Sprintf("%s, %s:\n%s", c.edit.Kind, c.Key, clusterdns.Diff(c.Before, c.After))
 	}
-	return fmt.Sprintf("ConfigMap kube-system/%s, %s:\n%s", c.ConfigMap, c.Key, corefile.Diff(c.Before, c.After))
+	return fmt.Sprintf("ConfigMap kube-system/%s, %s:\n%s", c.ConfigMap, c.Key, clusterdns.Diff(c.Before, c.After))
 }
 
 // PlanDNS returns the change that adds the forwarding rule.
@@ -285,7 +284,7 @@ func PlanDNS(f DNSFacts, zone string) (Change, error) {
 func (f *DNSFacts) planAddOn(zone string) (Change, error) {
 	// CoreDNS does not start with two blocks for one zone, and RKE2's chart can add one outside the value that federator edits.
 	if _, addOnHasRule, _ := f.addOn.Servers(zone); !addOnHasRule && f.Corefile != "" {
-		if err := corefile.Taken(f.Corefile, zone); err != nil && !f.hasStaleRule(zone) {
+		if err := clusterdns.Taken(f.Corefile, zone); err != nil && !f.hasStaleRule(zone) {
 			return Change{}, fmt.Errorf("ConfigMap kube-system/%s: %w; nothing was changed", clusterdns.RKE2CoreDNS, err)
 		}
 	}
@@ -304,14 +303,14 @@ func (f *DNSFacts) hasStaleRule(zone string) bool {
 
 // checkZoneUnused returns an error if a provider's Corefile or another custom block already serves the zone.
 func (f *DNSFacts) checkZoneUnused(zone string) error {
-	if err := corefile.Taken(f.Corefile, zone); err != nil {
+	if err := clusterdns.Taken(f.Corefile, zone); err != nil {
 		return fmt.Errorf("ConfigMap kube-system/%s: %w; nothing was changed", dnsName, err)
 	}
 	for _, key := range slices.Sorted(maps.Keys(f.Custom)) {
 		if key == customKey || !strings.HasSuffix(key, ".server") {
 			continue
 		}
-		if err := corefile.Taken(f.Custom[key], zone); err != nil {
+		if err := clusterdns.Taken(f.Custom[key], zone); err != nil {
 			return fmt.Errorf("ConfigMap kube-system/%s, key %s: %w; nothing was changed", customName, key, err)
 		}
 	}
@@ -324,7 +323,7 @@ func (f *DNSFacts) warnings(zone string) []string {
 		out = append(out, fmt.Sprintf("this cluster has NodeLocal DNSCache, which forwards only the cluster's own domain to CoreDNS: "+
 			"add %s to that server block, as in \"NodeLocal DNSCache\" in docs/dns.md", zone))
 	}
-	if parsed, err := corefile.Parse(f.Corefile); err == nil && !f.Missing && !parsed.Reloads() {
+	if parsed, err := clusterdns.ParseCorefile(f.Corefile); err == nil && !f.Missing && !parsed.Reloads() {
 		out = append(out, "the Corefile has no reload plugin, so restart CoreDNS to apply the change: "+f.at.Kubectl("-n kube-system rollout restart deployment coredns"))
 	}
 	if f.oldCoreDNS != "" {
@@ -370,13 +369,13 @@ func PlanNoDNS(f DNSFacts) (Change, error) {
 		return changeOf(f.addOn.Remove())
 	}
 	if before, ok := f.Custom[customKey]; ok {
-		after, err := corefile.Remove(before)
+		after, err := clusterdns.RemoveFromCorefile(before)
 		if err != nil {
 			return Change{}, fmt.Errorf("ConfigMap kube-system/%s, key %s: %w; nothing was changed", customName, customKey, err)
 		}
 		return Change{ConfigMap: customName, Key: customKey, Before: before, After: after, Delete: after == ""}, nil
 	}
-	after, err := corefile.Remove(f.Corefile)
+	after, err := clusterdns.RemoveFromCorefile(f.Corefile)
 	if err != nil {
 		return Change{}, fmt.Errorf("ConfigMap kube-system/%s: %w; nothing was changed", dnsName, err)
 	}

@@ -1,9 +1,3 @@
-// Package clusterdns forwards the federation's zone on clusters whose Corefile cannot be edited, and finds out whether
-// a cluster's DNS works.
-//
-// An [AddOn] is one field of one object, from which the provider configures its DNS server: the stub domains of kube-dns,
-// the servers of OpenShift's DNS operator, or the Helm values of RKE2's CoreDNS. Each has its own file, with pure
-// functions on the text of that field. Package install edits an ordinary Corefile, and reports the problems.
 package clusterdns
 
 import (
@@ -19,8 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
-
-	"github.com/federator/federator/install/corefile"
 )
 
 // zoneAnnotation names the zone whose rule federator has written into an object. No other rule is changed or removed.
@@ -45,7 +37,7 @@ type format interface {
 	// servers returns the addresses to which the zone is forwarded, and whether the text has a rule for it.
 	servers(text, zone string) (addresses []string, found bool, err error)
 	// set adds or replaces the rule for a zone.
-	set(text string, rule corefile.Stub) (string, error)
+	set(text string, rule Stub) (string, error)
 	remove(text, zone string) (string, error)
 }
 
@@ -136,7 +128,7 @@ type Edit struct {
 }
 
 // Add plans to forward a zone. It replaces federator's own rule, and keeps an equal rule of somebody else.
-func (a *AddOn) Add(rule corefile.Stub) (*Edit, error) {
+func (a *AddOn) Add(rule Stub) (*Edit, error) {
 	if err := corefileAccepts(rule); err != nil {
 		return nil, err
 	}
@@ -148,7 +140,7 @@ func (a *AddOn) Add(rule corefile.Stub) (*Edit, error) {
 		return &Edit{AddOn: a, After: a.Text, zone: a.Zone}, nil
 	case found && a.Zone != rule.Zone:
 		return nil, a.describe(fmt.Errorf("%w: a rule that federator did not write forwards %s to [%s]; remove that rule if it is outdated",
-			corefile.ErrTaken, rule.Zone, strings.Join(servers, " ")))
+			ErrTaken, rule.Zone, strings.Join(servers, " ")))
 	}
 	without, err := a.Remove()
 	if err != nil {
@@ -159,8 +151,8 @@ func (a *AddOn) Add(rule corefile.Stub) (*Edit, error) {
 }
 
 // corefileAccepts validates a rule, which ends up in the configuration file of a DNS server in any case.
-func corefileAccepts(rule corefile.Stub) error {
-	_, err := corefile.Add("", rule)
+func corefileAccepts(rule Stub) error {
+	_, err := AddToCorefile("", rule)
 	return err
 }
 

@@ -8,14 +8,12 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
-
-	"github.com/federator/federator/install/corefile"
 )
 
 const zone = "clusterset.local"
 
-func ruleTo(address string) corefile.Stub {
-	return corefile.Stub{Zone: zone, To: []netip.Addr{netip.MustParseAddr(address)}}
+func ruleTo(address string) Stub {
+	return Stub{Zone: zone, To: []netip.Addr{netip.MustParseAddr(address)}}
 }
 
 // applied returns the configuration after an edit.
@@ -55,7 +53,7 @@ func TestAddOnAddsReplacesAndRemovesOnlyItsOwnRule(t *testing.T) {
 			}
 
 			foreign := &AddOn{Kind: current.Kind, Text: current.Text}
-			if _, err := foreign.Add(ruleTo("10.96.0.9")); !errors.Is(err, corefile.ErrTaken) {
+			if _, err := foreign.Add(ruleTo("10.96.0.9")); !errors.Is(err, ErrTaken) {
 				t.Errorf("replacing the rule of a user: %v", err)
 			}
 			if edit, err := foreign.Remove(); err != nil || edit.After != foreign.Text {

@@ -5,14 +5,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/federator/federator/install/corefile"
 )
 
 // ServersInCorefile returns the servers to which a Corefile forwards a zone, and whether it has a block or a forward
 // plugin for the zone, whoever wrote it.
 func ServersInCorefile(text, zone string) (servers []string, found bool) {
-	file, err := corefile.Parse(text)
+	file, err := ParseCorefile(text)
 	if err != nil {
 		return nil, false
 	}

@@ -8,8 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/federator/federator/install/corefile"
 )
 
 // KubeDNS is the DNS server of GKE. NodeLocal DNSCache reads the same stub domains.
@@ -59,7 +57,7 @@ func (s stubDomains) servers(text, zone string) ([]string, bool, error) {
 	return nil, false, err
 }
 
-func (s stubDomains) set(text string, rule corefile.Stub) (string, error) {
+func (s stubDomains) set(text string, rule Stub) (string, error) {
 	domains, err := s.parse(text)
 	if err != nil {
 		return "", err

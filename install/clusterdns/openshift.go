@@ -7,8 +7,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
-
-	"github.com/federator/federator/install/corefile"
 )
 
 // OpenShift is the DNS operator, which writes the Corefile from its object.
@@ -60,7 +58,7 @@ func (o operatorServers) servers(text, zone string) ([]string, bool, error) {
 	return nil, false, err
 }
 
-func (o operatorServers) set(text string, rule corefile.Stub) (string, error) {
+func (o operatorServers) set(text string, rule Stub) (string, error) {
 	servers, err := o.parse(text)
 	if err != nil {
 		return "", err

@@ -9,8 +9,6 @@ import (
 	"go.yaml.in/yaml/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-
-	"github.com/federator/federator/install/corefile"
 )
 
 // RKE2CoreDNS is the name of the Deployment and the ConfigMap that RKE2's chart of CoreDNS creates.
@@ -98,7 +96,7 @@ func (v chartValues) servers(text, zone string) ([]string, bool, error) {
 	return servers, true, nil
 }
 
-func (v chartValues) set(text string, rule corefile.Stub) (string, error) {
+func (v chartValues) set(text string, rule Stub) (string, error) {
 	document, values, err := v.parse(text)
 	if err != nil {
 		return "", err

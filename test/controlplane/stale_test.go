@@ -18,7 +18,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/federator/federator/install/corefile"
+	"github.com/federator/federator/install/clusterdns"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -43,7 +43,7 @@ func startCoreDNS(t *testing.T, to netip.Addr) string {
 	must.OK(t, err)
 	must.OK(t, free.Close())
 	port, file := strconv.Itoa(free.LocalAddr().(*net.UDPAddr).Port), filepath.Join(t.TempDir(), "Corefile")
-	must.OK(t, os.WriteFile(file, []byte(corefile.Stub{Zone: "clusterset.local", Port: port, To: []netip.Addr{to}}.Block()), 0o600))
+	must.OK(t, os.WriteFile(file, []byte(clusterdns.Stub{Zone: "clusterset.local", Port: port, To: []netip.Addr{to}}.Block()), 0o600))
 	cmd := exec.CommandContext(t.Context(), programs[dnsModule], "-conf", file)
 	must.OK(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })

@@ -1,4 +1,4 @@
-package corefile
+package clusterdns
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ const (
 // Stub is a stub domain: a zone whose queries CoreDNS forwards to other servers, here the replicas.
 type Stub struct {
 	Zone string
-	// Port is the block's port, in the form that [File.Port] returns. Empty means 53.
+	// Port is the block's port, in the form that [Corefile.Port] returns. Empty means 53.
 	Port string
 	// To are the addresses of its servers.
 	To []netip.Addr
@@ -61,8 +61,8 @@ func (s Stub) validate() error {
 	return nil
 }
 
-// Add returns the text with the stub added. An existing marked block is replaced in place.
-func Add(text string, s Stub) (string, error) {
+// AddToCorefile returns the text with the stub added. An existing marked block is replaced in place.
+func AddToCorefile(text string, s Stub) (string, error) {
 	if err := s.validate(); err != nil {
 		return "", err
 	}
@@ -70,7 +70,7 @@ func Add(text string, s Stub) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	file, err := Parse(without.text)
+	file, err := ParseCorefile(without.text)
 	if err != nil {
 		return "", fmt.Errorf("cannot parse the Corefile: %w", err)
 	}
@@ -82,14 +82,14 @@ func Add(text string, s Stub) (string, error) {
 		marker, newline = begin+addedNewline, "\n"
 	}
 	added := without.text[:without.at] + newline + marker + "\n" + s.Block() + end + "\n" + without.text[without.at:]
-	if _, err := Parse(added); err != nil {
+	if _, err := ParseCorefile(added); err != nil {
 		return "", fmt.Errorf("the Corefile would be invalid after adding the zone: %w", err)
 	}
 	return added, nil
 }
 
-// Remove returns the text without the marked block. All other bytes are unchanged.
-func Remove(text string) (string, error) {
+// RemoveFromCorefile returns the text without the marked block. All other bytes are unchanged.
+func RemoveFromCorefile(text string) (string, error) {
 	without, err := cut(text)
 	return without.text, err
 }
@@ -140,7 +140,7 @@ func Taken(text, zone string) error {
 	if err != nil {
 		return err
 	}
-	file, err := Parse(without.text)
+	file, err := ParseCorefile(without.text)
 	if err != nil {
 		return err
 	}

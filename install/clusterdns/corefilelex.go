@@ -1,4 +1,4 @@
-package corefile
+package clusterdns
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package corefile
+package clusterdns
 
 import (
 	"errors"
@@ -53,7 +53,7 @@ func stub(to ...string) Stub {
 	return s
 }
 
-// Add appends a block that forwards clusterset.local. Adding it again changes nothing, adding other addresses replaces it in
+// AddToCorefile appends a block that forwards clusterset.local. Adding it again changes nothing, adding other addresses replaces it in
 // place, and Remove restores the original text.
 func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 	for name, text := range map[string]string{
@@ -68,7 +68,7 @@ func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 		"keys on lines of their own": "a.example:53,\nb.example {\n errors\n}",
 		"quotes":                     "example.org {\n template IN A {\n  answer \"{{ .Name }} 60 IN A 1.2.3.4 # {\"\n }\n}\n",
 	} {
-		added, err := Add(text, stub("10.96.0.23"))
+		added, err := AddToCorefile(text, stub("10.96.0.23"))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -76,20 +76,20 @@ func TestStubIsAddedOnceAndItsRemovalRestoresEveryByte(t *testing.T) {
 		if !strings.Contains(added, "\nclusterset.local:53 {\n    errors\n"+staleCache+"    forward . 10.96.0.23\n}\n# END federator.dev\n") {
 			t.Errorf("%s: expected the forwarding block, found\n%s", name, added)
 		}
-		if again, err := Add(added, stub("10.96.0.23")); err != nil || again != added {
+		if again, err := AddToCorefile(added, stub("10.96.0.23")); err != nil || again != added {
 			t.Errorf("%s: expected a second Add to change nothing: %v\n%s", name, err, again)
 		}
 
 		// The user appends a block of their own, and then the addresses change.
-		moved, err := Add(added+"later.example {\n}\n", stub("10.96.0.24", "fd00::24"))
+		moved, err := AddToCorefile(added+"later.example {\n}\n", stub("10.96.0.24", "fd00::24"))
 		if err != nil || strings.Contains(moved, "10.96.0.23") || !strings.Contains(moved, "forward . 10.96.0.24 fd00::24\n") ||
 			!strings.HasSuffix(moved, "# END federator.dev\nlater.example {\n}\n") {
 			t.Errorf("%s: expected the new address where the old one was: %v\n%s", name, err, moved)
 		}
 
-		// Remove gives the original text, whether or not the block is there.
+		// RemoveFromCorefile gives the original text, whether or not the block is there.
 		for _, with := range []string{added, text} {
-			if back, err := Remove(with); err != nil || back != text {
+			if back, err := RemoveFromCorefile(with); err != nil || back != text {
 				t.Errorf("%s: removed: %v\n%q\nexpected\n%q", name, err, back, text)
 			}
 		}
@@ -105,7 +105,7 @@ func TestEditRefusesZoneThatIsAlreadyServed(t *testing.T) {
 		"a forward in a block":    strings.Replace(kubeadmCorefile, "prometheus", "forward clusterset.local. 1.1.1.1\n    prometheus", 1),
 		"a snippet":               "(mine) {\n forward clusterset.local 1.1.1.1\n}\n" + kubeadmCorefile,
 	} {
-		if added, err := Add(text, stub("10.96.0.23")); !errors.Is(err, ErrTaken) {
+		if added, err := AddToCorefile(text, stub("10.96.0.23")); !errors.Is(err, ErrTaken) {
 			t.Errorf("%s: expected a refusal, found %v\n%s", name, err, added)
 		}
 		if Taken(text, "clusterset.local") == nil {
@@ -118,7 +118,7 @@ func TestEditRefusesZoneThatIsAlreadyServed(t *testing.T) {
 }
 
 func TestEditRefusesMalformedFile(t *testing.T) {
-	withStub, err := Add(kubeadmCorefile, stub("10.96.0.23"))
+	withStub, err := AddToCorefile(kubeadmCorefile, stub("10.96.0.23"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestEditRefusesMalformedFile(t *testing.T) {
 		"two marked blocks":          withStub + withStub,
 		"swapped markers":            end + "\n" + begin + "\n",
 	} {
-		if added, err := Add(text, stub("10.96.0.24")); err == nil {
+		if added, err := AddToCorefile(text, stub("10.96.0.24")); err == nil {
 			t.Errorf("%s: expected a refusal, found\n%s", name, added)
 		}
 	}
@@ -148,7 +148,7 @@ func TestEditRefusesMalformedFile(t *testing.T) {
 		"no server":         {Zone: "clusterset.local"},
 		"a block as a zone": {Zone: "x {", To: stub("1.1.1.1").To},
 	} {
-		if added, err := Add(kubeadmCorefile, s); err == nil {
+		if added, err := AddToCorefile(kubeadmCorefile, s); err == nil {
 			t.Errorf("%s: expected a refusal, found\n%s", name, added)
 		}
 	}
@@ -157,7 +157,7 @@ func TestEditRefusesMalformedFile(t *testing.T) {
 // aksCorefile has one server block, followed by an import. The block's fourth directive is a template on line 5. Parse appends the
 // words of its nested block to its arguments.
 func TestParse(t *testing.T) {
-	f, err := Parse(aksCorefile)
+	f, err := ParseCorefile(aksCorefile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -212,18 +212,18 @@ func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 		".:{$PORT} {\n errors\n}\n":    "{$PORT}",
 		"example.org:99 {\n errors\n}\nexample.com, .:5353 {\n errors\n}\n": "5353",
 	} {
-		f, err := Parse(text)
+		f, err := ParseCorefile(text)
 		if err != nil || f.Port() != want {
 			t.Errorf("%q: expected %s, found %s, %v", text, want, f.Port(), err)
 			continue
 		}
 		s := stub("10.96.0.23")
 		s.Port = f.Port()
-		added, err := Add(text, s)
+		added, err := AddToCorefile(text, s)
 		if err != nil || !strings.Contains(added, "\nclusterset.local:"+want+" {\n") {
 			t.Errorf("%q: expected a forwarding block at the same port, found %v\n%s", text, err, added)
 		}
-		if again, err := Add(added, s); err != nil || again != added {
+		if again, err := AddToCorefile(added, s); err != nil || again != added {
 			t.Errorf("%q: expected a second Add to change nothing: %v\n%s", text, err, again)
 		}
 	}
@@ -236,7 +236,7 @@ func TestStubUsesThePortOfTheRootZone(t *testing.T) {
 
 func TestDiffShowsBlockWithContext(t *testing.T) {
 	original := kubeadmCorefile + "example.org {\n    errors\n}\n"
-	added, err := Add(original, stub("10.96.0.23"))
+	added, err := AddToCorefile(original, stub("10.96.0.23"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -282,22 +282,22 @@ func FuzzCorefile(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		s := stub("10.96.0.23")
-		added, err := Add(text, s)
+		added, err := AddToCorefile(text, s)
 		if err != nil {
 			return
 		}
-		original, err := Remove(text)
+		original, err := RemoveFromCorefile(text)
 		if err != nil {
 			t.Fatalf("it was added and cannot be removed: %v", err)
 		}
-		if back, err := Remove(added); err != nil || back != original {
+		if back, err := RemoveFromCorefile(added); err != nil || back != original {
 			t.Fatalf("removed: %v\n%q\nexpected\n%q", err, back, original)
 		}
-		if again, err := Add(added, s); err != nil || again != added {
+		if again, err := AddToCorefile(added, s); err != nil || again != added {
 			t.Fatalf("expected a second Add to change nothing: %v\n%q\nexpected\n%q", err, again, added)
 		}
-		before, errBefore := Parse(original)
-		after, errAfter := Parse(added)
+		before, errBefore := ParseCorefile(original)
+		after, errAfter := ParseCorefile(added)
 		if errBefore != nil || errAfter != nil || len(after.Blocks) != len(before.Blocks)+1 || len(after.Imports) != len(before.Imports) {
 			t.Fatalf("expected one block more: %v, %v\n%q\n%q", errBefore, errAfter, original, added)
 		}

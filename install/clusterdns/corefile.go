@@ -1,4 +1,4 @@
-package corefile
+package clusterdns
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// File is a parsed Corefile.
-type File struct {
+// Corefile is a parsed Corefile.
+type Corefile struct {
 	Blocks []Block
 	// Imports are the file patterns of the top-level import statements.
 	Imports []string
@@ -36,29 +36,29 @@ type Directive struct {
 // maxSize bounds a Corefile: a ConfigMap holds 1 MiB.
 const maxSize = 1 << 20
 
-// Parse reads a Corefile.
-func Parse(text string) (File, error) {
+// ParseCorefile reads a Corefile.
+func ParseCorefile(text string) (Corefile, error) {
 	if len(text) > maxSize {
-		return File{}, fmt.Errorf("expected at most %d bytes, found %d", maxSize, len(text))
+		return Corefile{}, fmt.Errorf("expected at most %d bytes, found %d", maxSize, len(text))
 	}
 	tokens, err := lex(text)
 	if err != nil {
-		return File{}, err
+		return Corefile{}, err
 	}
 	p := parser{tokens: tokens}
-	var f File
+	var f Corefile
 	for !p.done() {
 		if p.peek().text == "import" && !p.peek().quoted {
 			args := p.restOfLine()
 			if len(args) < 2 {
-				return File{}, fmt.Errorf("line %d: expected a file after import", args[0].line)
+				return Corefile{}, fmt.Errorf("line %d: expected a file after import", args[0].line)
 			}
 			f.Imports = append(f.Imports, args[1].text)
 			continue
 		}
 		b, err := p.block()
 		if err != nil {
-			return File{}, err
+			return Corefile{}, err
 		}
 		f.Blocks = append(f.Blocks, b)
 	}
@@ -163,18 +163,18 @@ func (p *parser) directive() (Directive, error) {
 	}
 }
 
-func (f *File) has(plugin string) bool {
+func (f *Corefile) has(plugin string) bool {
 	return slices.ContainsFunc(f.Blocks, func(b Block) bool {
 		return slices.ContainsFunc(b.Directives, func(d Directive) bool { return d.Name == plugin })
 	})
 }
 
 // Reloads reports whether CoreDNS reloads the file automatically.
-func (f *File) Reloads() bool { return f.has("reload") }
+func (f *Corefile) Reloads() bool { return f.has("reload") }
 
 // IncludesServers returns the import pattern for additional server blocks, or "". Managed
 // Kubernetes providers use it to let users extend CoreDNS.
-func (f *File) IncludesServers() string {
+func (f *Corefile) IncludesServers() string {
 	for _, pattern := range f.Imports {
 		if strings.HasSuffix(pattern, "*.server") {
 			return pattern
@@ -190,7 +190,7 @@ const standardPort = "53"
 var port = regexp.MustCompile(`^(\d{1,5}|\{\$\w+\}|\{%\w+%\})$`)
 
 // Port returns the port of the root zone's block as written, or "53". The cluster's clients send their queries there.
-func (f *File) Port() string {
+func (f *Corefile) Port() string {
 	for _, b := range f.Blocks {
 		for _, key := range b.Keys {
 			if i := strings.LastIndexByte(key, ':'); zoneOf(key) == "" && i >= 0 && port.MatchString(key[i+1:]) {
@@ -219,7 +219,7 @@ func zoneOf(key string) string {
 var ErrTaken = errors.New("the zone is already configured")
 
 // taken returns an error if a block or a plugin refers to the zone or to a subdomain of it.
-func (f *File) taken(zone string) error {
+func (f *Corefile) taken(zone string) error {
 	for _, b := range f.Blocks {
 		for _, key := range b.Keys {
 			if z := zoneOf(key); z == zone || strings.HasSuffix(z, "."+zone) {
