@@ -11,11 +11,10 @@ import (
 	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/clusters"
 	"github.com/federator/federator/federation/feature"
-	"github.com/federator/federator/federation/largepackets"
 	"github.com/federator/federator/federation/leadership"
 	"github.com/federator/federator/federation/lostwrites"
 	"github.com/federator/federator/federation/objectapi"
-	"github.com/federator/federator/federation/pauses"
+	"github.com/federator/federator/federation/selfcheck"
 	"github.com/federator/federator/machine/hostendpoints"
 	"github.com/federator/federator/machine/leaserestore"
 	"github.com/federator/federator/machine/maintenancerun"
@@ -63,7 +62,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.lookups.Feature(),
 		connprobe.Feature(r.members, r.peers, r.cfg.Zone),
 		(&checkerrors.Exchange{Sources: checkErrors, Members: r.members, Peers: r.peers}).Feature(),
-		new(pauses.Detector).Feature(r.info.Replica, r.region, r.log),
+		new(selfcheck.PauseDetector).Feature(r.info.Replica, r.region, r.log),
 		{Snapshot: func() feature.Snapshot { return r.overloadedParts() }},
 		r.demand.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
@@ -94,7 +93,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 			Self: r.info.Replica, Region: r.region, Catalog: r.catalog, Regions: r.members.Regions, Kinds: builtin.Copied(), Meta: callers.Meta,
 		}).Feature(),
 		feature.Feature{Snapshot: func() feature.Snapshot { return r.observer.Snapshot() }},
-		(&largepackets.Detector{Suspects: r.reachableOnlyByUDP}).Feature(),
+		(&selfcheck.LargePacketDetector{Suspects: r.reachableOnlyByUDP}).Feature(),
 		(&recoveryServer{r: r}).feature(),
 		r.rotator.Feature(),
 		r.xds.Feature(),

@@ -10,35 +10,35 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/overload"
+	"github.com/federator/federator/federation/selfcheck"
 	"github.com/federator/federator/internal/api/pb"
 )
 
 // callQueues has the calls that workloads can make in large numbers. Those of replicas and operators never wait.
-type callQueues struct{ certificates, streams *overload.Queue }
+type callQueues struct{ certificates, streams *selfcheck.CallQueue }
 
 func newCallQueues() callQueues {
 	return callQueues{
-		certificates: overload.NewQueue(
+		certificates: selfcheck.NewCallQueue(
 			pb.Enrollment_IssueSVID_FullMethodName,
 			pb.Enrollment_MachineSVID_FullMethodName,
 			pb.Enrollment_FetchJWT_FullMethodName,
 		),
-		streams: overload.NewQueue(
+		streams: selfcheck.NewCallQueue(
 			discoveryv3.AggregatedDiscoveryService_StreamAggregatedResources_FullMethodName,
 			discoveryv3.AggregatedDiscoveryService_DeltaAggregatedResources_FullMethodName,
 		),
 	}
 }
 
-func (r *Replica) overloadedParts() overload.Snapshot {
-	return overload.Snapshot{
-		Peer:         r.port.Overloaded(overload.ReportFor),
-		XDS:          r.xds.Overloaded(overload.ReportFor),
-		Certificates: r.queues.certificates.Overloaded(overload.ReportFor),
-		Streams:      r.queues.streams.Overloaded(overload.ReportFor),
-		DNS:          r.dns != nil && r.dns.Overloaded(overload.ReportFor),
-		PublicDNS:    r.publicDNS != nil && r.publicDNS.Overloaded(overload.ReportFor),
+func (r *Replica) overloadedParts() selfcheck.Overload {
+	return selfcheck.Overload{
+		Peer:         r.port.Overloaded(selfcheck.ReportOverloadFor),
+		XDS:          r.xds.Overloaded(selfcheck.ReportOverloadFor),
+		Certificates: r.queues.certificates.Overloaded(selfcheck.ReportOverloadFor),
+		Streams:      r.queues.streams.Overloaded(selfcheck.ReportOverloadFor),
+		DNS:          r.dns != nil && r.dns.Overloaded(selfcheck.ReportOverloadFor),
+		PublicDNS:    r.publicDNS != nil && r.publicDNS.Overloaded(selfcheck.ReportOverloadFor),
 	}
 }
 

@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/overload"
-	"github.com/federator/federator/federation/pauses"
+	"github.com/federator/federator/federation/selfcheck"
 	"github.com/federator/federator/signals/health"
 	"github.com/federator/federator/telemetry/endpointhistory"
 	"github.com/federator/federator/telemetry/endpointload/outlier"
@@ -54,16 +53,16 @@ func callCart(v *View) {
 // was paused 15 times in a minute, most recently at last.
 func withStoredPauses(name, writer string, last time.Time) func(*View) {
 	return func(v *View) {
-		spec, _ := json.Marshal(pauses.Summary{
+		spec, _ := json.Marshal(selfcheck.Pauses{
 			Since:  noon.Add(-time.Minute),
 			Last:   last,
 			Period: time.Minute,
 			Count:  15,
 			Total:  45 * time.Second,
 		})
-		key := catalog.ObjectKey{Kind: pauses.Kind, Name: name}
+		key := catalog.ObjectKey{Kind: selfcheck.PausesKind, Name: name}
 		v.Objects = append(v.Objects, &catalog.Object{ObjectKey: key, Version: catalog.ObjectVersion{Region: writer}, Spec: spec})
-		v.Features = append(v.Features, pauses.Summary{})
+		v.Features = append(v.Features, selfcheck.Pauses{})
 	}
 }
 
@@ -120,7 +119,7 @@ var _ = registerCases([]problemCase{{
 }, {
 	name: "the replica gets no CPU",
 	setup: func(v *View) {
-		v.Features = append(v.Features, pauses.Summary{
+		v.Features = append(v.Features, selfcheck.Pauses{
 			Last:    noon,
 			Period:  time.Minute,
 			Count:   15,
@@ -132,7 +131,7 @@ var _ = registerCases([]problemCase{{
 	wantText: "did not run for 45s within 1m0s (15 pauses of up to 4s)",
 }, {
 	name:     "the replica drops new connections",
-	setup:    func(v *View) { v.Features = append(v.Features, overload.Snapshot{XDS: true}) },
+	setup:    func(v *View) { v.Features = append(v.Features, selfcheck.Overload{XDS: true}) },
 	want:     []finding{{Severity: "warning", Code: "replica-overloaded", Subject: "replica us-west-0"}},
 	wantText: "to its xDS port",
 }, {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/largepackets"
+	"github.com/federator/federator/federation/selfcheck"
 )
 
 // cutOff makes eu-central unreachable. Three services each have an endpoint there that fails this replica's probes, and an
@@ -100,7 +100,7 @@ var _ = registerCases(
 	problemCase{
 		name: "a path drops large packets",
 		setup: func(v *View) {
-			v.Features = append(v.Features, largepackets.Snapshot{Replicas: []catalog.Replica{v.member("eu-central-0").Replica}})
+			v.Features = append(v.Features, selfcheck.LargePackets{Replicas: []catalog.Replica{v.member("eu-central-0").Replica}})
 		},
 		want:     []finding{{Severity: "error", Code: "large-packets-dropped", Subject: "replica us-west-0"}},
 		wantText: "lower the MTU",

@@ -1,6 +1,4 @@
-// Package pauses notices when the replica's process does not run, because it gets no CPU, is stopped, or waits for swapped memory.
-// Its peers then miss heartbeats and time out, which looks like a fault of the network.
-package pauses
+package selfcheck
 
 import (
 	"context"
@@ -15,11 +13,11 @@ import (
 )
 
 const (
-	// tick is the interval of heartbeats, so the two share their wake-ups.
-	tick = 200 * time.Millisecond
+	// pauseTick is the interval of heartbeats, so the two share their wake-ups.
+	pauseTick = 200 * time.Millisecond
 	// minPause is how late a tick must be to count. A busy machine causes shorter delays, which no timeout notices.
-	minPause = 500 * time.Millisecond
-	window   = time.Minute
+	minPause    = 500 * time.Millisecond
+	pauseWindow = time.Minute
 	// A replica looks every pollEvery whether to store its summary, and does so at most every storeEvery.
 	pollEvery, storeEvery = 2 * time.Second, 10 * time.Second
 )
@@ -30,8 +28,8 @@ type pause struct {
 	length time.Duration
 }
 
-// Detector measures how late its ticks are. The zero value is ready, and safe for concurrent use.
-type Detector struct {
+// PauseDetector measures how late its ticks are. The zero value is ready, and safe for concurrent use.
+type PauseDetector struct {
 	mu   sync.Mutex
 	last time.Time
 	// pauses are those of the window, which limits their number. The oldest comes first.
@@ -41,15 +39,15 @@ type Detector struct {
 }
 
 // Feature returns the loops of a replica, and the finding.
-func (d *Detector) Feature(self catalog.Replica, raft feature.Raft, log *slog.Logger) feature.Feature {
+func (d *PauseDetector) Feature(self catalog.Replica, raft feature.Raft, log *slog.Logger) feature.Feature {
 	measure := func(ctx context.Context) error {
-		for d.Tick(time.Now()); wait.Poll(ctx, tick); {
+		for d.Tick(time.Now()); wait.Poll(ctx, pauseTick); {
 			d.Tick(time.Now())
 		}
 		return nil
 	}
 	store := func(ctx context.Context) error {
-		d.store(ctx, catalog.ObjectKey{Kind: Kind, Name: self.Region + "/" + self.Name}, raft, log)
+		d.store(ctx, catalog.ObjectKey{Kind: PausesKind, Name: self.Region + "/" + self.Name}, raft, log)
 		return nil
 	}
 	return feature.Feature{
@@ -59,8 +57,8 @@ func (d *Detector) Feature(self catalog.Replica, raft feature.Raft, log *slog.Lo
 }
 
 // store keeps the replica's object current until ctx ends.
-func (d *Detector) store(ctx context.Context, key catalog.ObjectKey, raft feature.Raft, log *slog.Logger) {
-	failures := feature.ErrorLog{Log: log, Message: "could not tell other replicas whether this one is being paused; trying again", Every: window}
+func (d *PauseDetector) store(ctx context.Context, key catalog.ObjectKey, raft feature.Raft, log *slog.Logger) {
+	failures := feature.ErrorLog{Log: log, Message: "could not tell other replicas whether this one is being paused; trying again", Every: pauseWindow}
 	var stored time.Time
 	for wait.Poll(ctx, pollEvery) {
 		var err error
@@ -77,7 +75,7 @@ func (d *Detector) store(ctx context.Context, key catalog.ObjectKey, raft featur
 }
 
 // Tick notes that the process runs.
-func (d *Detector) Tick(now time.Time) {
+func (d *PauseDetector) Tick(now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.pauses, d.since = d.upTo(now)
@@ -85,20 +83,20 @@ func (d *Detector) Tick(now time.Time) {
 }
 
 // upTo returns the pauses of the window, including one that delays the next tick until now.
-func (d *Detector) upTo(now time.Time) (pauses []pause, since time.Time) {
-	pauses = slices.DeleteFunc(slices.Clone(d.pauses), func(p pause) bool { return now.Sub(p.end) > window })
+func (d *PauseDetector) upTo(now time.Time) (pauses []pause, since time.Time) {
+	pauses = slices.DeleteFunc(slices.Clone(d.pauses), func(p pause) bool { return now.Sub(p.end) > pauseWindow })
 	since = d.since
 	if len(pauses) == 0 {
 		since = d.last
 	}
-	if late := now.Sub(d.last) - tick; !d.last.IsZero() && late >= minPause {
+	if late := now.Sub(d.last) - pauseTick; !d.last.IsZero() && late >= minPause {
 		pauses = append(pauses, pause{now, late})
 	}
 	return pauses, since
 }
 
-// Summary returns that of the pauses up to a time. After a pause, a waiting check can call it before the next tick.
-func (d *Detector) Summary(now time.Time) (s Summary) {
+// Summary describes the pauses up to a time. After a pause, a waiting check can call it before the next tick.
+func (d *PauseDetector) Summary(now time.Time) (s Pauses) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	pauses, since := d.upTo(now)

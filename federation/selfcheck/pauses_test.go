@@ -1,4 +1,4 @@
-package pauses
+package selfcheck
 
 import (
 	"testing"
@@ -23,11 +23,11 @@ func TestSeverityOfPauses(t *testing.T) {
 		"many, a while ago":           {times: 100, length: 3 * s, after: 30 * s},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var d Detector
+			var d PauseDetector
 			now := time.Unix(1e9, 0)
 			run := func(length time.Duration) {
-				for range length / tick {
-					now = now.Add(tick)
+				for range length / pauseTick {
+					now = now.Add(pauseTick)
 					d.Tick(now)
 				}
 			}
@@ -47,11 +47,11 @@ func TestSeverityOfPauses(t *testing.T) {
 }
 
 func TestSummaryHasAPauseBeforeTheNextTick(t *testing.T) {
-	var d Detector
+	var d PauseDetector
 	began := time.Unix(1e9, 0)
 	d.Tick(began)
-	now := began.Add(5*time.Second + tick)
-	want := Summary{Since: began, Last: now, Period: 5 * time.Second, Count: 1, Total: 5 * time.Second, Longest: 5 * time.Second}
+	now := began.Add(5*time.Second + pauseTick)
+	want := Pauses{Since: began, Last: now, Period: 5 * time.Second, Count: 1, Total: 5 * time.Second, Longest: 5 * time.Second}
 	if got := d.Summary(now); got != want {
 		t.Errorf("expected %+v, found %+v", want, got)
 	}

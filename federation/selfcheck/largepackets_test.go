@@ -1,4 +1,4 @@
-package largepackets
+package selfcheck
 
 import (
 	"context"
@@ -50,7 +50,7 @@ func (c lossyConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func TestDetector(t *testing.T) {
+func TestLargePacketDetector(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		limit   int64
@@ -67,15 +67,15 @@ func TestDetector(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := &path{t: t, refuses: tt.refuses}
 				p.limit.Store(tt.limit)
-				d := &Detector{Suspects: func() []catalog.Replica { return []catalog.Replica{{Region: "east", Name: "a"}} }}
+				d := &LargePacketDetector{Suspects: func() []catalog.Replica { return []catalog.Replica{{Region: "east", Name: "a"}} }}
 				go func() { _ = d.run(sockets.With(t.Context(), p)) }()
 				time.Sleep(15 * time.Second)
-				if got := d.snapshot().(Snapshot).Replicas; len(got) != tt.found {
+				if got := d.snapshot().(LargePackets).Replicas; len(got) != tt.found {
 					t.Errorf("found %v", got)
 				}
 				p.limit.Store(1 << 20)
 				time.Sleep(10 * time.Second)
-				if got := d.snapshot().(Snapshot).Replicas; len(got) != 0 {
+				if got := d.snapshot().(LargePackets).Replicas; len(got) != 0 {
 					t.Errorf("after the repair, found %v", got)
 				}
 			})

@@ -1,7 +1,4 @@
-// Package largepackets detects a path to another replica that drops large packets without an ICMP message, as a
-// tunnel with a smaller MTU often does. Heartbeats and the opening of a TCP connection pass there, but no TLS
-// handshake completes, so the fault looks like a firewall or a failed replica.
-package largepackets
+package selfcheck
 
 import (
 	"context"
@@ -37,8 +34,8 @@ const (
 	maxTests = 16
 )
 
-// Detector tests the paths to replicas that answer heartbeats, but to which TCP does not work.
-type Detector struct {
+// LargePacketDetector tests the paths to replicas that answer heartbeats, but to which TCP does not work.
+type LargePacketDetector struct {
 	// Suspects returns those replicas. It is empty in a healthy federation, so that nothing is sent.
 	Suspects func() []catalog.Replica
 
@@ -53,11 +50,11 @@ type finding struct {
 }
 
 // Feature returns what the detector adds to a replica.
-func (d *Detector) Feature() feature.Feature {
+func (d *LargePacketDetector) Feature() feature.Feature {
 	return feature.Feature{Run: []func(context.Context) error{d.run}, Snapshot: d.snapshot}
 }
 
-func (d *Detector) run(ctx context.Context) error {
+func (d *LargePacketDetector) run(ctx context.Context) error {
 	var before map[string]catalog.Replica
 	for wait.Poll(ctx, lookEvery) {
 		suspects := map[string]catalog.Replica{}
@@ -81,7 +78,7 @@ func (d *Detector) run(ctx context.Context) error {
 	return nil
 }
 
-func (d *Detector) note(name string, r catalog.Replica, drops bool) {
+func (d *LargePacketDetector) note(name string, r catalog.Replica, drops bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !drops {
@@ -143,10 +140,10 @@ func probe(ctx context.Context, address string, size int) outcome {
 	return answered
 }
 
-func (d *Detector) snapshot() feature.Snapshot {
+func (d *LargePacketDetector) snapshot() feature.Snapshot {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var s Snapshot
+	var s LargePackets
 	for _, name := range slices.Sorted(maps.Keys(d.dropping)) {
 		f := d.dropping[name]
 		s.Replicas = append(s.Replicas, f.replica)
@@ -155,14 +152,14 @@ func (d *Detector) snapshot() feature.Snapshot {
 	return s
 }
 
-// Snapshot lists the replicas to which large packets are dropped.
-type Snapshot struct {
+// LargePackets lists the replicas to which large packets are dropped.
+type LargePackets struct {
 	Replicas []catalog.Replica
 	Since    time.Time
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+func (s LargePackets) Examine(facts *feature.Facts) []feature.Examination {
 	if len(s.Replicas) == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package overload
+package selfcheck
 
 import (
 	"context"
@@ -31,12 +31,12 @@ const (
 
 var errOverloaded = status.Error(codes.Unavailable, "the replica is overloaded; try again later, or try another replica")
 
-// Queue keeps a flood of expensive gRPC calls from delaying a replica's other work, such as its heartbeats.
+// CallQueue keeps a flood of expensive gRPC calls from delaying a replica's other work, such as its heartbeats.
 //
 // Go has no priorities, so a heartbeat would wait behind every call that has arrived. Each call therefore lets the other goroutines
 // run before it starts, and only a few do so at a time. That takes no time while there is spare CPU. The queue does not limit the
 // calls in progress, because those may be waiting for Raft or Kubernetes, or be streams that never end.
-type Queue struct {
+type CallQueue struct {
 	methods []string
 	turns   chan struct{}
 	// arriving estimates the calls that were admitted, but whose goroutines have not run yet. Some end without entering the queue,
@@ -53,13 +53,13 @@ type Queue struct {
 	lastRefusal time.Time
 }
 
-// NewQueue returns a queue for the calls of some methods, which are given by their full names.
-func NewQueue(methods ...string) *Queue {
-	return &Queue{methods: methods, turns: make(chan struct{}, callsPerTurn)}
+// NewCallQueue returns a queue for the calls of some methods, which are given by their full names.
+func NewCallQueue(methods ...string) *CallQueue {
+	return &CallQueue{methods: methods, turns: make(chan struct{}, callsPerTurn)}
 }
 
 // ServerOptions returns the options that make a server's calls pass through the queue.
-func (q *Queue) ServerOptions() []grpc.ServerOption {
+func (q *CallQueue) ServerOptions() []grpc.ServerOption {
 	unary := func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		if err := q.awaitTurn(ctx, info.FullMethod); err != nil {
 			return nil, err
@@ -76,14 +76,14 @@ func (q *Queue) ServerOptions() []grpc.ServerOption {
 }
 
 // Overloaded reports whether the queue has refused a call within some time.
-func (q *Queue) Overloaded(within time.Duration) bool {
+func (q *CallQueue) Overloaded(within time.Duration) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return time.Since(q.lastRefusal) < within
 }
 
 // refuseIfFull runs before gRPC starts a goroutine or decodes the request, which makes a refusal cheap.
-func (q *Queue) refuseIfFull(ctx context.Context, call *tap.Info) (context.Context, error) {
+func (q *CallQueue) refuseIfFull(ctx context.Context, call *tap.Info) (context.Context, error) {
 	if !slices.Contains(q.methods, call.FullMethodName) {
 		return ctx, nil
 	}
@@ -97,7 +97,7 @@ func (q *Queue) refuseIfFull(ctx context.Context, call *tap.Info) (context.Conte
 	return ctx, nil
 }
 
-func (q *Queue) isFull() bool {
+func (q *CallQueue) isFull() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.waiting == 0 {
@@ -115,19 +115,19 @@ func (q *Queue) isFull() bool {
 }
 
 // pace returns how many calls start in a pacePeriod. It requires the lock.
-func (q *Queue) pace(elapsed time.Duration) int {
+func (q *CallQueue) pace(elapsed time.Duration) int {
 	return int(time.Duration(q.started) * pacePeriod / elapsed)
 }
 
 // startPeriod requires the lock.
-func (q *Queue) startPeriod(limit int) {
+func (q *CallQueue) startPeriod(limit int) {
 	q.limit = limit
 	q.started = 0
 	q.arriving.Store(0)
 	q.periodStart = time.Now()
 }
 
-func (q *Queue) refuse() error {
+func (q *CallQueue) refuse() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lastRefusal = time.Now()
@@ -135,7 +135,7 @@ func (q *Queue) refuse() error {
 }
 
 // awaitTurn waits until a call may start.
-func (q *Queue) awaitTurn(ctx context.Context, method string) error {
+func (q *CallQueue) awaitTurn(ctx context.Context, method string) error {
 	if !slices.Contains(q.methods, method) {
 		return nil
 	}
@@ -154,13 +154,13 @@ func (q *Queue) awaitTurn(ctx context.Context, method string) error {
 	}
 }
 
-func (q *Queue) countStart() {
+func (q *CallQueue) countStart() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.started++
 }
 
-func (q *Queue) enter() {
+func (q *CallQueue) enter() {
 	if q.arriving.Add(-1) < 0 { // the call was admitted in an earlier period
 		q.arriving.Store(0)
 	}
@@ -172,7 +172,7 @@ func (q *Queue) enter() {
 	q.waiting++
 }
 
-func (q *Queue) leave() {
+func (q *CallQueue) leave() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting--

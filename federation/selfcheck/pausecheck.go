@@ -1,4 +1,4 @@
-package pauses
+package selfcheck
 
 import (
 	"encoding/json"
@@ -23,12 +23,12 @@ const (
 	warnFor, explainFor = 30 * time.Second, 15 * time.Second
 )
 
-// Kind is that of the object in which a replica stores its [Summary] while that is a warning. Its name is REGION/REPLICA. Other
+// PausesKind is that of the object in which a replica stores its [Pauses] while that is a warning. Its name is REGION/REPLICA. Other
 // replicas cannot ask a paused one when they need to, but they have its object. Earlier releases pass it on unread.
-const Kind catalog.ObjectKind = "replicapauses"
+const PausesKind catalog.ObjectKind = "replicapauses"
 
-// Summary describes the recent pauses of a replica. The zero value has none.
-type Summary struct {
+// Pauses describes the recent pauses of a replica. The zero value has none.
+type Pauses struct {
 	// Since is when they began, and Last is when the latest ended.
 	Since time.Time `json:"since"`
 	Last  time.Time `json:"last"`
@@ -40,7 +40,7 @@ type Summary struct {
 }
 
 // severity returns "" if the pauses are not worth a finding.
-func (s Summary) severity(now time.Time) string {
+func (s Pauses) severity(now time.Time) string {
 	switch ago := now.Sub(s.Last).Abs(); {
 	case s.Count > 1 && s.Total >= warnFrom && ago < warnFor:
 		return feature.Warning
@@ -51,12 +51,12 @@ func (s Summary) severity(now time.Time) string {
 }
 
 // Examine implements [feature.Snapshot]. It also reports the summaries that other replicas have stored.
-func (s Summary) Examine(facts *feature.Facts) []feature.Examination {
+func (s Pauses) Examine(facts *feature.Facts) []feature.Examination {
 	e := feature.Examination{Name: "pauses of the replicas' processes", Skipped: true}
 	e.Problems = s.problems("replica "+facts.Replica, facts.Region, facts.Now)
-	for _, o := range facts.Living(Kind) {
+	for _, o := range facts.Living(PausesKind) {
 		region, replica, _ := strings.Cut(o.Name, "/")
-		var stored Summary
+		var stored Pauses
 		switch {
 		case region != o.Version.Region || json.Unmarshal(o.Spec, &stored) != nil:
 		case region != facts.Region:
@@ -68,7 +68,7 @@ func (s Summary) Examine(facts *feature.Facts) []feature.Examination {
 	return []feature.Examination{e}
 }
 
-func (s Summary) problems(subject, region string, now time.Time) []feature.Problem {
+func (s Pauses) problems(subject, region string, now time.Time) []feature.Problem {
 	severity := s.severity(now)
 	if severity == "" {
 		return nil

@@ -1,5 +1,4 @@
-// Package overload queues and refuses the calls that a replica has no CPU for, and reports a replica that drops work.
-package overload
+package selfcheck
 
 import (
 	"strings"
@@ -12,14 +11,14 @@ import (
 var codeReplicaOverloaded = problem.Declare("replica-overloaded", problem.Warning, "Replica is overloaded",
 	"A replica [drops connections, calls or DNS queries](operations.md#a-replica-is-overloaded), because more arrive than it can serve.")
 
-// ReportFor is how long the problem lasts after work was dropped.
-const ReportFor = 5 * time.Second
+// ReportOverloadFor is how long the problem lasts after work was dropped.
+const ReportOverloadFor = 5 * time.Second
 
-// Snapshot says which parts of a replica have dropped work within [ReportFor]. Peer and XDS are its TLS ports.
-type Snapshot struct{ Peer, XDS, Certificates, Streams, DNS, PublicDNS bool }
+// Overload says which parts of a replica have dropped work within [ReportOverloadFor]. Peer and XDS are its TLS ports.
+type Overload struct{ Peer, XDS, Certificates, Streams, DNS, PublicDNS bool }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
+func (s Overload) Examine(f *feature.Facts) []feature.Examination {
 	var dropped []string
 	add := func(overloaded bool, work string) {
 		if overloaded {

@@ -1,4 +1,4 @@
-package overload
+package selfcheck
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ import (
 
 func TestQueueRefusesCallsOnlyWhileItFallsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := NewQueue("queued")
+		q := NewCallQueue("queued")
 		expect := func(method string, want error, after time.Duration) {
 			began := time.Now()
 			ctx, err := q.refuseIfFull(t.Context(), &tap.Info{FullMethodName: method})
@@ -42,14 +42,14 @@ func TestQueueRefusesCallsOnlyWhileItFallsBehind(t *testing.T) {
 		time.Sleep(pacePeriod)
 		expect("queued", errOverloaded, 0)
 		expect("other", nil, 0)
-		if !q.Overloaded(ReportFor) {
+		if !q.Overloaded(ReportOverloadFor) {
 			t.Error("expected an overload")
 		}
 		time.Sleep(time.Minute)
 
 		burst(pacePeriod/2, nil, pacePeriod/2)
 		time.Sleep(pacePeriod)
-		if q.Overloaded(ReportFor) {
+		if q.Overloaded(ReportOverloadFor) {
 			t.Error("expected no overload from a short burst")
 		}
 	})
@@ -58,7 +58,7 @@ func TestQueueRefusesCallsOnlyWhileItFallsBehind(t *testing.T) {
 // The test acts as the reader of a connection, which starts a goroutine for each call and never blocks.
 func TestABacklogOfCallsDoesNotPileUpInTheScheduler(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	q := NewQueue("queued")
+	q := NewCallQueue("queued")
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	var notYetRun atomic.Int32
