@@ -8,10 +8,9 @@ import (
 	"github.com/federator/federator/failover/failback"
 	"github.com/federator/federator/failover/rollout/errorfailover"
 	"github.com/federator/federator/failover/whatif"
+	"github.com/federator/federator/federation/admin"
 	"github.com/federator/federator/federation/ca/provenance"
-	"github.com/federator/federator/federation/clusters"
 	"github.com/federator/federator/federation/feature"
-	"github.com/federator/federator/federation/leadership"
 	"github.com/federator/federator/federation/lostwrites"
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/selfcheck"
@@ -88,8 +87,8 @@ func (r *Replica) listFeatures() []feature.Feature {
 		externalcheck.Feature(r.external),
 		r.egressGrants().Feature(),
 		maintenancerun.Feature(r.catalog, r.region, r.clock.Now),
-		(&leadership.Service{Self: r.info.Replica, Region: r.region, Alive: r.gossip.Alive, Meta: callers.Meta}).Feature(),
-		(&clusters.Service{
+		(&admin.Leadership{Self: r.info.Replica, Region: r.region, Alive: r.gossip.Alive, Meta: callers.Meta}).Feature(),
+		(&admin.Clusters{
 			Self: r.info.Replica, Region: r.region, Catalog: r.catalog, Regions: r.members.Regions, Kinds: builtin.Copied(), Meta: callers.Meta,
 		}).Feature(),
 		feature.Feature{Snapshot: func() feature.Snapshot { return r.observer.Snapshot() }},

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/clusters"
+	"github.com/federator/federator/federation/admin"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/regionpb"
@@ -97,7 +97,7 @@ func (f *simFederation) deleteEmptyClusters() {
 			cluster.deletions++
 			f.reach(clusterDeleted)
 			meta := func(context.Context) state.Meta { return n.region.Meta() }
-			service := &clusters.Service{Self: n.info.Replica, Region: n.region, Catalog: n.catalog, Regions: n.members.Regions, Meta: meta}
+			service := &admin.Clusters{Self: n.info.Replica, Region: n.region, Catalog: n.catalog, Regions: n.members.Regions, Meta: meta}
 			_, _ = f.command(n, "cluster delete "+cluster.name, func(ctx context.Context, _ *operator.Server) error {
 				_, err := service.Delete(ctx, &regionpb.DeleteClusterRequest{Cluster: cluster.name})
 				return err

@@ -1,6 +1,4 @@
-// Package leadership moves a region's Raft leadership at an operator's request, for example before the
-// maintenance of the leader's machine.
-package leadership
+package admin
 
 import (
 	"context"
@@ -26,8 +24,8 @@ import (
 // transferTimeout limits how long the leader tries to hand over.
 const transferTimeout = 10 * time.Second
 
-// Service implements [regionpb.LeadershipServer].
-type Service struct {
+// Leadership implements [regionpb.LeadershipServer].
+type Leadership struct {
 	regionpb.UnimplementedLeadershipServer
 	Self   catalog.Replica
 	Region *consensus.Region
@@ -38,12 +36,12 @@ type Service struct {
 }
 
 // Feature returns what the service adds to a replica.
-func (s *Service) Feature() feature.Feature {
+func (s *Leadership) Feature() feature.Feature {
 	return feature.Feature{Register: func(r grpc.ServiceRegistrar) { regionpb.RegisterLeadershipServer(r, s) }}
 }
 
 // Transfer moves the leadership, and records that in the audit trail.
-func (s *Service) Transfer(ctx context.Context, req *regionpb.TransferRequest) (out *regionpb.TransferResponse, err error) {
+func (s *Leadership) Transfer(ctx context.Context, req *regionpb.TransferRequest) (out *regionpb.TransferResponse, err error) {
 	if err := s.Region.CatchUp(ctx); err != nil { // this waits for a leader
 		return nil, apierror.Refused(err)
 	}
@@ -68,7 +66,7 @@ func (s *Service) Transfer(ctx context.Context, req *regionpb.TransferRequest) (
 }
 
 // HandOver moves the leadership for the operator of another replica.
-func (s *Service) HandOver(ctx context.Context, req *regionpb.TransferRequest) (*regionpb.TransferResponse, error) {
+func (s *Leadership) HandOver(ctx context.Context, req *regionpb.TransferRequest) (*regionpb.TransferResponse, error) {
 	caller, _ := rpc.PeerID(ctx)
 	if !s.Region.Registered(caller.Name) {
 		return nil, s.Region.NotRegistered(caller.Name)
@@ -77,7 +75,7 @@ func (s *Service) HandOver(ctx context.Context, req *regionpb.TransferRequest) (
 }
 
 // handOver runs on the leader. asked is the replica that the operator is connected to.
-func (s *Service) handOver(ctx context.Context, to, asked string) (*regionpb.TransferResponse, error) {
+func (s *Leadership) handOver(ctx context.Context, to, asked string) (*regionpb.TransferResponse, error) {
 	out := &regionpb.TransferResponse{Region: s.Self.Region, PreviousLeader: s.Self.Name, Leader: s.Self.Name}
 	if !s.Region.IsLeader() {
 		return nil, unmet("the leader has just changed; see federator members, and try again")

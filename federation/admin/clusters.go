@@ -1,5 +1,4 @@
-// Package clusters deletes a cluster from its region, for "federator cluster delete".
-package clusters
+package admin
 
 import (
 	"cmp"
@@ -17,8 +16,8 @@ import (
 	"github.com/federator/federator/internal/api/regionpb"
 )
 
-// Service implements [regionpb.ClustersServer].
-type Service struct {
+// Clusters implements [regionpb.ClustersServer].
+type Clusters struct {
 	regionpb.UnimplementedClustersServer
 	Self    catalog.Replica
 	Region  *consensus.Region
@@ -32,12 +31,12 @@ type Service struct {
 }
 
 // Feature returns what the service adds to a replica.
-func (s *Service) Feature() feature.Feature {
+func (s *Clusters) Feature() feature.Feature {
 	return feature.Feature{Register: func(r grpc.ServiceRegistrar) { regionpb.RegisterClustersServer(r, s) }}
 }
 
 // Delete removes a cluster without replicas, with its services. The leader then deletes the policies that the cluster held.
-func (s *Service) Delete(ctx context.Context, req *regionpb.DeleteClusterRequest) (*regionpb.DeleteClusterResponse, error) {
+func (s *Clusters) Delete(ctx context.Context, req *regionpb.DeleteClusterRequest) (*regionpb.DeleteClusterResponse, error) {
 	name := req.GetCluster()
 	if req.GetDescribe() {
 		return s.describe(cmp.Or(s.Catalog.Conditions().ClusterRegion[name], s.Self.Region), name), nil
@@ -77,7 +76,7 @@ func (s *Service) Delete(ctx context.Context, req *regionpb.DeleteClusterRequest
 }
 
 // describe says what goes with a cluster.
-func (s *Service) describe(region, cluster string) *regionpb.DeleteClusterResponse {
+func (s *Clusters) describe(region, cluster string) *regionpb.DeleteClusterResponse {
 	out := &regionpb.DeleteClusterResponse{Region: region, Cluster: cluster}
 	out.LostObjects = heldOnlyBy(cluster, s.Catalog.Objects(), s.Kinds)
 	for _, b := range s.Catalog.Backends(region, cluster) {

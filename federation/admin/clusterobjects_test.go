@@ -1,4 +1,4 @@
-package clusters
+package admin
 
 import (
 	"slices"
