@@ -142,9 +142,7 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 		}
 		loss.AlreadyDown = loss.AlreadyDown && loss.Verdict == OK
 		loss.UnknownCount = w.addDoubts(&doubts, lost, loadDoubts, services)
-		if loss.Verdict == OK && (loss.UnknownCount > 0 || loss.AlreadyDown) {
-			loss.Verdict = Unknown
-		}
+		markUnknown(loss)
 		if len(lost) == 1 && lost[0].Cluster == "" {
 			out.Losses = append(out.Losses, loss)
 		} else { // a reader that knows no clusters would take it for the loss of a region

@@ -54,20 +54,6 @@ func (s *Service) Feature() feature.Feature {
 
 // Analyze implements [whatifpb.WhatIfServer]. The caller must not change the result.
 func (s *Service) Analyze(ctx context.Context, r *whatifpb.AnalyzeRequest) (*whatifpb.Analysis, error) {
-	analysis, err := s.analyze(ctx, r)
-	if err != nil || r.GetAcceptUnknown() {
-		return analysis, err
-	}
-	analysis = proto.CloneOf(analysis)
-	for _, loss := range slices.Concat(analysis.Losses, analysis.OtherLosses) {
-		if loss.Verdict == Unknown {
-			loss.Verdict = OK
-		}
-	}
-	return analysis, nil
-}
-
-func (s *Service) analyze(ctx context.Context, r *whatifpb.AnalyzeRequest) (*whatifpb.Analysis, error) {
 	w := World{Services: s.Catalog.Services(), Conditions: s.Catalog.Conditions(), Factor: cmp.Or(r.GetFactor(), 1)}
 	if !(w.Factor >= MinFactor && w.Factor <= MaxFactor) {
 		return nil, apierror.Invalid("the factor must be from %g to %d, found %g", MinFactor, MaxFactor, w.Factor)
@@ -104,7 +90,7 @@ func (s *Service) analyze(ctx context.Context, r *whatifpb.AnalyzeRequest) (*wha
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if len(r.GetPlaces())+len(r.GetClusters()) > 0 { // also if they amount to one region, so that the caller sees that they were understood
+	if len(r.GetPlaces())+len(r.GetClusters()) > 0 { // also if they amount to one region
 		analysis.OtherLosses = append(analysis.OtherLosses, analysis.Losses...)
 		analysis.Losses = nil
 	}

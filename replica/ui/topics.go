@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/lookupspb"
@@ -68,8 +69,7 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 	case "history":
 		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
 	case "whatif":
-		request := &whatifpb.AnalyzeRequest{AcceptUnknown: true}
-		return polled(a, whatifpb.WhatIf_Analyze_FullMethodName, request, &whatifpb.Analysis{}, parameters, 5*time.Second)
+		return analyses(a, parameters)
 	case "ca":
 		return polled(a, pb.Operator_CAStatus_FullMethodName, &pb.CAStatusRequest{}, &pb.CAStatusResponse{}, parameters, time.Second)
 	case "report":
@@ -157,6 +157,24 @@ func polled(a *agent, method string, request, response proto.Message, parameters
 			return nil, err
 		}
 		return encode(response)
+	}), protojson.Unmarshal(parameters, request)
+}
+
+// analyses returns the source of the verdicts of what-if.
+func analyses(a *agent, parameters []byte) (source, error) {
+	request := &whatifpb.AnalyzeRequest{}
+	return repeat(5*time.Second, func(ctx context.Context) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		var analysis *whatifpb.Analysis
+		err := a.use(ctx, func(conn Conn) (err error) {
+			analysis, err = whatif.Ask(ctx, conn, request)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		return encode(analysis)
 	}), protojson.Unmarshal(parameters, request)
 }
 

@@ -30,7 +30,7 @@ spec:
 `, backend, secret)
 }
 
-// TestSmoke is the one browser test that CI runs.
+// TestSmoke visits every view.
 func TestSmoke(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)

@@ -22,7 +22,7 @@ import (
 )
 
 func (a *app) whatIfCmd() *cobra.Command {
-	request := &whatifpb.AnalyzeRequest{AcceptUnknown: true}
+	request := &whatifpb.AnalyzeRequest{}
 	var strict bool
 	var probing probe
 	cmd := &cobra.Command{
@@ -58,20 +58,11 @@ also if a result is unknown, or something is down already.`,
 				return err
 			}
 			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-				r, err := whatifpb.NewWhatIfClient(conn).Analyze(ctx, request)
-				if status.Code(err) == codes.Unimplemented {
-					return errors.New("the agent's release cannot analyze a loss; upgrade it, or run: federator drill plan --evacuate REGION")
-				}
+				r, err := whatif.Ask(ctx, conn, request)
 				if err != nil {
 					return err
 				}
-				if len(request.Places)+len(request.Clusters) > 0 && len(r.GetOtherLosses()) == 0 {
-					return errors.New("the agent's release analyzes only one region or zone at a time; upgrade it, or name only one")
-				}
 				probing.amendAnalysis(r)
-				if r.GetFactor() == 0 && (strict || request.Factor != 1) {
-					return errors.New("the agent's release supports neither --strict nor --factor; upgrade it")
-				}
 				err = a.Print(r, func(p *output.Printer) { printAnalysis(p, r, len(args)+len(request.Clusters) > 0) })
 				if err == nil && (slices.ContainsFunc(allLosses(r), isHarmful) || strict && !isProven(r)) {
 					return cli.ErrProblems
@@ -104,9 +95,6 @@ func allLosses(a *whatifpb.Analysis) []*whatifpb.Loss {
 }
 
 func lostPlaces(l *whatifpb.Loss) (lost whatif.Outage) {
-	if len(l.GetPlaces()) == 0 { // from release 0.6
-		return whatif.Outage{{Region: l.GetRegion(), Zone: l.GetZone()}}
-	}
 	for _, place := range l.GetPlaces() {
 		lost = append(lost, catalog.Scope{Region: place.GetRegion(), Zone: place.GetZone(), Cluster: place.GetCluster()})
 	}
@@ -129,7 +117,7 @@ func describeResult(l *whatifpb.Loss) string {
 func printAnalysis(p *output.Printer, a *whatifpb.Analysis, detailed bool) {
 	const maxServices, maxNeeds = 5, 20
 	losses := allLosses(a)
-	if factor := a.GetFactor(); factor != 0 && factor != 1 {
+	if factor := a.GetFactor(); factor != 1 {
 		p.Line("at %g times the known demand:", factor)
 	}
 	p.Row("LOSS OF", "RESULT", "SERVICES", "REQUESTS/S", "TRAFFIC MOVES TO", "FULLEST")

@@ -23,14 +23,14 @@ const noQuorum = ['warn', 'Loses the quorum', 1];
 
 function verdictOf(loss) {
   if (loss.alreadyDown) return down;
-  if (!isHarmful(loss) && loss.quorumLosses?.length > 0) return noQuorum;
+  if (!isHarmful(loss) && loss.quorumLosses.length > 0) return noQuorum;
   if (loss.verdict === 'ok' && loss.services === 0) return unused;
   return verdicts[loss.verdict] ?? ['unknown', sentence(loss.verdict), 0];
 }
 
 const anyOf = new Intl.ListFormat('en-GB', {type: 'disjunction'});
 const isRegion = loss => !loss.zone && !loss.cluster;
-const allLosses = analysis => [...analysis.losses, ...analysis.otherLosses ?? []];
+const allLosses = analysis => [...analysis.losses, ...analysis.otherLosses];
 
 function placeOf(loss) {
   if (loss.cluster) return `cluster ${loss.cluster}`;
@@ -79,7 +79,7 @@ function headline(analysis) {
   if (servicesDown > 0) {
     return h('div', {id: 'verdict'}, notice('bad', `Already down: ${plural(servicesDown, 'service')}`, 'No single loss breaks another service.', ...text));
   }
-  const critical = losses.filter(loss => loss.quorumLosses?.length > 0).map(placeOf);
+  const critical = losses.filter(loss => loss.quorumLosses.length > 0).map(placeOf);
   if (critical.length > 0) {
     return h('div', {id: 'verdict'}, notice('warn', `No single loss breaks a service, but changes stop without ${anyOf.format(critical)}`, ...text));
   }
@@ -134,7 +134,7 @@ function casualties(loss) {
 }
 
 function quorumLosses(loss) {
-  return (loss.quorumLosses ?? []).map(q => h('div.part',
+  return loss.quorumLosses.map(q => h('div.part',
     notice('warn', `${q.region} loses its quorum`, [q.cause, q.stops, q.continues, q.cures].map(text => `${sentence(text)}.`).join(' '))));
 }
 
