@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/federator/federator/install/components"
 	"github.com/federator/federator/install/keeping"
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/imports"
@@ -116,7 +118,8 @@ func (u *Unlink) queryRegion(ctx context.Context, state *unlinkState) error {
 			return err
 		}
 	}
-	return u.withAgent(ctx, func(client pb.OperatorClient) error {
+	return u.withAgent(ctx, func(agent grpc.ClientConnInterface) error {
+		client := pb.NewOperatorClient(agent)
 		err := pages.Each(ctx, &pb.ServicesRequest{Page: &pb.Page{}}, client.Services, func(part *pb.ServicesResponse, _ bool) error {
 			state.servedOnlyHere = append(state.servedOnlyHere, servedOnlyIn(state.region, onlyCluster, part.GetServices())...)
 			return nil
@@ -134,12 +137,12 @@ func (u *Unlink) queryRegion(ctx context.Context, state *unlinkState) error {
 	})
 }
 
-func (u *Unlink) withAgent(ctx context.Context, use func(pb.OperatorClient) error) error {
+func (u *Unlink) withAgent(ctx context.Context, use func(grpc.ClientConnInterface) error) error {
 	agent, err := u.From.Agent(ctx)
 	if err != nil {
 		return err
 	}
-	return errors.Join(use(pb.NewOperatorClient(agent)), agent.Close())
+	return errors.Join(use(agent), agent.Close())
 }
 
 // Run removes the region, skipping finished steps. Each poll returns what it waits for, or "" when the removal is complete.
@@ -177,9 +180,11 @@ func (u *Unlink) do(ctx context.Context, step unlinkStep, state *unlinkState) er
 	switch step {
 	case unlinkDrain:
 		u.Progress("evacuating region " + state.region)
-		return u.withAgent(ctx, func(client pb.OperatorClient) error {
+		return u.withAgent(ctx, func(agent grpc.ClientConnInterface) error {
 			duration := state.drain + time.Hour // must outlast the remaining steps; unlinkEndEvacuation ends it
-			e, err := client.Evacuate(ctx, &pb.EvacuateRequest{Region: state.region, Duration: durationpb.New(duration), Reason: unlinkReason})
+			e, err := evacuationpb.NewEvacuationsClient(agent).Start(ctx, &evacuationpb.StartRequest{
+				Scope: &evacuationpb.Scope{Region: state.region}, Percent: 100, Duration: durationpb.New(duration), Reason: unlinkReason,
+			})
 			if e.GetIgnored() != "" {
 				u.Progress("some services keep using the region until it is removed: " + e.GetIgnored())
 			}
@@ -198,13 +203,15 @@ func (u *Unlink) do(ctx context.Context, step unlinkStep, state *unlinkState) er
 		return err
 	case unlinkRemove:
 		u.Progress("removing region " + state.region)
-		return u.withAgent(ctx, func(client pb.OperatorClient) error {
-			_, err := client.RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: state.region, Epoch: state.from.region(state.region).GetEpoch(), Force: u.Force})
+		return u.withAgent(ctx, func(agent grpc.ClientConnInterface) error {
+			request := &pb.RemoveRegionRequest{Region: state.region, Epoch: state.from.region(state.region).GetEpoch(), Force: u.Force}
+			_, err := pb.NewOperatorClient(agent).RemoveRegion(ctx, request)
 			return err
 		})
 	case unlinkEndEvacuation:
-		return u.withAgent(ctx, func(client pb.OperatorClient) error {
-			_, err := client.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: state.region})
+		return u.withAgent(ctx, func(agent grpc.ClientConnInterface) error {
+			request := &evacuationpb.StopRequest{Scope: &evacuationpb.Scope{Region: state.region}}
+			_, err := evacuationpb.NewEvacuationsClient(agent).Stop(ctx, request)
 			return err
 		})
 	case unlinkUninstall:

@@ -31,7 +31,7 @@ func (d Declaration[T]) validate(name string, spec T) []error {
 
 func (d Declaration[T]) read(doc *Document) any {
 	spec := new(T)
-	if d.Read != nil && !doc.shortForm {
+	if d.Read != nil {
 		*spec = d.Read(doc)
 	} else {
 		doc.Decode(doc.Spec, "spec", spec)

@@ -37,7 +37,7 @@ func Pairs[V any](m map[string]V) (out []string) {
 func ExportRuleKind() *Kind {
 	return Declare(Declaration[catalog.ExportRule]{
 		Info: Info{
-			Name: KindExportRule, Plural: "exportrules", ShortForm: "ExportRule",
+			Name: KindExportRule, Plural: "exportrules",
 			StoredAs: catalog.KindExportRule, Role: catalog.RoleAdmin,
 		},
 		Required: []string{"services", "clusters"},
@@ -53,7 +53,7 @@ func ExportRuleKind() *Kind {
 func DrillScheduleKind() *Kind {
 	return Declare(Declaration[catalog.Schedule]{
 		Info: Info{
-			Name: KindDrillSchedule, Plural: "drillschedules", Aliases: []string{"schedule", "schedules"}, ShortForm: "DrillSchedule",
+			Name: KindDrillSchedule, Plural: "drillschedules", Aliases: []string{"schedule", "schedules"},
 			StoredAs: catalog.KindSchedule, Role: catalog.RoleOperator,
 		},
 		Validate: func(name string, s catalog.Schedule) []error {

@@ -30,7 +30,6 @@ type Document struct {
 	nameNode  *yaml.Node
 	cluster   string
 	namespace string // for an object that names none
-	shortForm bool
 	warnings  []yamlfile.Mistake
 }
 
@@ -41,18 +40,15 @@ func ignore(name string) yamlfile.Field {
 
 // readHeader reads everything but the content of the spec.
 func (d *Document) readHeader(root *yaml.Node) {
-	fields := []yamlfile.Field{ignore("kind"), yamlfile.Required("spec", func(n *yaml.Node, _ string) { d.Spec = n })}
-	if d.shortForm {
-		fields = append(fields, yamlfile.Required("name", d.readName))
-	} else {
-		fields = append(fields, ignore("apiVersion"), ignore("status"), yamlfile.Required("metadata", d.readMetadata))
-	}
-	d.Fields(root, "", fields)
+	d.Fields(root, "", []yamlfile.Field{
+		ignore("kind"),
+		yamlfile.Required("spec", func(n *yaml.Node, _ string) { d.Spec = n }),
+		ignore("apiVersion"),
+		ignore("status"),
+		yamlfile.Required("metadata", d.readMetadata),
+	})
 	if !d.OK() {
 		return
-	}
-	if d.shortForm {
-		d.useDefaultNamespace()
 	}
 	if err := d.kind.checkName(d.Name); err != nil {
 		d.Fail(d.nameNode, "%v", err)

@@ -35,9 +35,6 @@ type Info struct {
 	// Plural and Aliases are other names on the command line, in lower case.
 	Plural  string
 	Aliases []string
-	// ShortForm is the value of "kind" in the files of release 0.2, which have only kind, name and
-	// spec. New kinds leave it empty.
-	ShortForm string
 
 	// Namespaced objects are named NAMESPACE/NAME. Only the object called GlobalName, if that is
 	// set, has no namespace.

@@ -165,7 +165,7 @@ func (in *input) document(root *yaml.Node) {
 		in.skip(yamlfile.ValueOf(root, "kind").Value + " (" + yamlfile.ValueOf(root, "apiVersion").Value + ")")
 		return
 	}
-	kind, shortForm := in.kindOf(root)
+	kind := in.kindOf(root)
 	if kind == nil {
 		return
 	}
@@ -176,7 +176,6 @@ func (in *input) document(root *yaml.Node) {
 	d := &Document{
 		Reader:     yamlfile.NewReader(yamlfile.MaxErrors),
 		kind:       kind,
-		shortForm:  shortForm,
 		namespace:  in.Namespace,
 		ReadFile:   in.readFile,
 		NoGateways: in.skipGateways,
@@ -210,7 +209,7 @@ func endedIn(kind *Kind, root *yaml.Node) string {
 }
 
 // kindOf returns the kind of a document, or records why it has none.
-func (in *input) kindOf(root *yaml.Node) (kind *Kind, shortForm bool) {
+func (in *input) kindOf(root *yaml.Node) (kind *Kind) {
 	name, version := yamlfile.ValueOf(root, "kind"), yamlfile.ValueOf(root, "apiVersion")
 	if name == nil {
 		found := yamlfile.Describe(root)
@@ -218,12 +217,14 @@ func (in *input) kindOf(root *yaml.Node) (kind *Kind, shortForm bool) {
 			found = "no kind"
 		}
 		in.fail(root.Line, "expected an object with apiVersion, kind, metadata and spec, found %s", found)
-		return nil, false
+		return nil
 	}
-	if version == nil && yamlfile.ValueOf(root, "metadata") == nil {
-		if kind := in.Kinds.find(func(k *Kind) bool { return k.ShortForm != "" && k.ShortForm == name.Value }); kind != nil {
-			return kind, true
-		}
+	// The aliases of the command line include "policy".
+	if kind, err := in.Kinds.Lookup(name.Value); err == nil && version == nil && yamlfile.ValueOf(root, "name") != nil {
+		in.fail(root.Line, `an object with only kind, name and spec is not accepted; write "apiVersion: %s", "kind: %s" and `+
+			`"metadata: {name: NAME}". To print the stored objects in that form, run: federator get %s -o yaml`,
+			kind.APIVersion, kind.Name, kind.Plural)
+		return nil
 	}
 	advice := ""
 	if in.Kinds.isForKubernetes(root) {
@@ -237,9 +238,9 @@ func (in *input) kindOf(root *yaml.Node) (kind *Kind, shortForm bool) {
 	case version.Value != kind.APIVersion && !slices.Contains(kind.OlderAPIVersions, version.Value):
 		in.fail(version.Line, "apiVersion: expected %s, found %s%s", kind.APIVersion, yamlfile.Describe(version), advice)
 	default:
-		return kind, false
+		return kind
 	}
-	return nil, false
+	return nil
 }
 
 // add keeps a valid object, unless it repeats another or exceeds a limit.

@@ -1,10 +1,12 @@
 package kinds_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
@@ -13,6 +15,7 @@ import (
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/must"
 )
 
 func load(text string) *kinds.Loader {
@@ -46,28 +49,30 @@ var (
 
 // invalidFiles maps a file to the beginning of its first problem.
 var invalidFiles = map[string]string{
-	policy + "spec:\n  ramp: 1s\n  regionOdrer: [a]\n":                                  "f:6: spec.regionOdrer: unknown field",
-	policy + "spec:\n  ramp: 1s\n  overprovisioningPercent: 5\n":                        "f:6: resolutionpolicy/shop/checkout: ",
-	policy + "spec:\n  weights: [{place: a}]\n":                                         `f:5: spec.weights: expected one entry with a weight for "a"`,
-	policy + "spec:\n  weights: [{place: a, weight: 1}, {place: a, weight: 2}]\n":       "f:5: spec.weights: expected one entry",
-	policy + "spec:\n\tramp: 1s\n":                                                      "f:5: indented with a tab",
-	policy + "spec: {ramp: 1s\n":                                                        "f:3: not valid YAML",
-	policy:                                                                              "f:1: spec: expected a value",
-	policy + "spec: {}\n---\nkind: Policy\nname: shop/checkout\nspec: {}\n":             "f:6: resolutionpolicy/shop/checkout is defined twice",
-	header("ResolutionPolicy", "name: checkout") + "spec: {}\n":                         "f:3: metadata.namespace: expected",
-	header("ResolutionPolicy", "name: default") + "spec: {service: a}\n":                "f:4: spec.service: a policy for one service requires",
-	header("DrillGate", "name: a, namespace: b") + "spec: {operators: [a]}\n":           "f:3: metadata.namespace: a DrillGate has no namespace",
-	header("ExportRule", "name: a") + "spec: {services: [a/b]}\n":                       "f:4: spec.clusters: expected a value",
-	header("MTLSPolicy", "name: a, namespace: b") + "spec:\n  callers: []\n":            "f:5: mtlspolicy/b/a: callers: the list is empty",
-	header("RegionTrust", "name: a") + "spec: {}\n":                                     "f:3: regiontrust/a: expected either",
-	header("TrustDomain", "name: a.example") + "spec:\n  bundle: text\n":                "f:5: trustdomain/a.example: bundle: ",
-	service + "spec:\n\n  # note\n  ports: [{port: 80}]\n  endpoints: [{address: x/y}]": `f:8: address "x/y"`,
-	service + "spec:\n  ports: [{port: 80}]\n  prots: 1\n":                              "f:6: spec.prots: unknown field",
-	service + "spec:\n  ports: [{port: 80}]\n  check:\n    https: {caFile: ca.pem}\n":   `f:7: caFile "ca.pem"`,
-	"# note\n\nservices:\n  - name: a/b\n\n    ports: [{port: 0}]\n":                    "f:6: services[0].ports[0].port: ",
-	"apiVersion: v1\nkind: Service\n":                                                   "f:2: kind: expected one of AccessPolicy, ",
-	"apiVersion: v1\nkind: DrillGate\n":                                                 "f:1: apiVersion: expected federator.dev/v1alpha1",
-	"- a\n":                                                                             "f:1: expected an object",
+	policy + "spec:\n  ramp: 1s\n  regionOdrer: [a]\n":                                   "f:6: spec.regionOdrer: unknown field",
+	policy + "spec:\n  ramp: 1s\n  overprovisioningPercent: 5\n":                         "f:6: resolutionpolicy/shop/checkout: ",
+	policy + "spec:\n  weights: [{place: a}]\n":                                          `f:5: spec.weights: expected one entry with a weight for "a"`,
+	policy + "spec:\n  weights: [{place: a, weight: 1}, {place: a, weight: 2}]\n":        "f:5: spec.weights: expected one entry",
+	policy + "spec:\n\tramp: 1s\n":                                                       "f:5: indented with a tab",
+	policy + "spec: {ramp: 1s\n":                                                         "f:3: not valid YAML",
+	policy:                                                                               "f:1: spec: expected a value",
+	policy + "spec: {}\n---\n" + policy + "spec: {}\n":                                   "f:6: resolutionpolicy/shop/checkout is defined twice",
+	header("ResolutionPolicy", "name: checkout") + "spec: {}\n":                          "f:3: metadata.namespace: expected",
+	header("ResolutionPolicy", "name: default") + "spec: {service: a}\n":                 "f:4: spec.service: a policy for one service requires",
+	header("DrillGate", "name: a, namespace: b") + "spec: {operators: [a]}\n":            "f:3: metadata.namespace: a DrillGate has no namespace",
+	header("ExportRule", "name: a") + "spec: {services: [a/b]}\n":                        "f:4: spec.clusters: expected a value",
+	header("MTLSPolicy", "name: a, namespace: b") + "spec:\n  callers: []\n":             "f:5: mtlspolicy/b/a: callers: the list is empty",
+	header("RegionTrust", "name: a") + "spec: {}\n":                                      "f:3: regiontrust/a: expected either",
+	header("TrustDomain", "name: a.example") + "spec:\n  bundle: text\n":                 "f:5: trustdomain/a.example: bundle: ",
+	service + "spec:\n\n  # note\n  ports: [{port: 80}]\n  endpoints: [{address: x/y}]":  `f:8: address "x/y"`,
+	service + "spec:\n  ports: [{port: 80}]\n  prots: 1\n":                               "f:6: spec.prots: unknown field",
+	service + "spec:\n  ports: [{port: 80}]\n  check:\n    https: {caFile: ca.pem}\n":    `f:7: caFile "ca.pem"`,
+	"# note\n\nservices:\n  - name: a/b\n\n    ports: [{port: 0}]\n":                     "f:6: services[0].ports[0].port: ",
+	"apiVersion: v1\nkind: Service\n":                                                    "f:2: kind: expected one of AccessPolicy, ",
+	"apiVersion: v1\nkind: DrillGate\n":                                                  "f:1: apiVersion: expected federator.dev/v1alpha1",
+	header("ExportRule", "name: a") + "spec:\n  clusters: []\n  services: [a/b,\n    c]": `f:7: exportrule/a: services[1]: pattern "c"`,
+	header("DrillSchedule", "name: a") + "spec:\n  days: [tue]\n  at: 10:00\n":           "f:6: spec.at: expected a list",
+	"- a\n": "f:1: expected an object",
 }
 
 func TestAMistakeNamesItsFileAndLine(t *testing.T) {
@@ -78,16 +83,69 @@ func TestAMistakeNamesItsFileAndLine(t *testing.T) {
 	}
 }
 
-func TestTheFormatsOfRelease02MeanTheSameObjects(t *testing.T) {
-	const rule, schedule = "spec: {services: [a/b], clusters: [c]}\n", "spec: {at: ['10:00'], kind: evacuate, scope: {region: r}, shape: {hold: 5m}}\n"
-	released := "kind: Policy\nname: shop/checkout\nspec: {weights: {a: 1}, regionOrderFrom: {b: [a]}}\n---\n" +
-		"kind: ExportRule\nname: r\n" + rule + "---\nkind: DrillSchedule\nname: s\n" + schedule +
-		"---\nservices: [{name: shop/web, ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}]\n"
-	current := policy + "spec: {weights: [{place: a, weight: 1}], regionOrderFrom: [{from: b, order: [a]}]}\n---\n" +
-		header("ExportRule", "name: r") + rule + "---\n" + header("DrillSchedule", "name: s") + schedule +
-		"---\n" + service + "spec: {ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}\n"
-	if diff := cmp.Diff(specs(t, current), specs(t, released)); diff != "" {
+func TestAServicesFileMeansStaticServices(t *testing.T) {
+	const spec = "ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}"
+	if diff := cmp.Diff(specs(t, service+"spec: {"+spec), specs(t, "services: [{name: shop/web, "+spec+"]")); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestAnObjectWithoutMetadataIsToldWhatToWrite(t *testing.T) {
+	for written, want := range map[string]struct{ kind, plural string }{
+		"Policy":        {"ResolutionPolicy", "resolutionpolicies"},
+		"ExportRule":    {"ExportRule", "exportrules"},
+		"DrillSchedule": {"DrillSchedule", "drillschedules"},
+	} {
+		l := load("kind: " + written + "\nname: a\nspec: {}\n")
+		found := fmt.Sprint(l.Errors)
+		if len(l.Errors) != 1 || !strings.Contains(found, `"kind: `+want.kind) || !strings.Contains(found, "federator get "+want.plural+" -o yaml") {
+			t.Errorf("%s: expected one error that names the kind and the command, found %s", written, found)
+		}
+	}
+}
+
+func TestADrillScheduleIsReadWithEveryField(t *testing.T) {
+	l := load(header("DrillSchedule", "name: tuesdays") + `spec:
+  region: eu-central
+  days: [Tue, THURSDAY]
+  at: [9:30, "15:30"]
+  blocked:
+    - {from: 2026-12-20T00:00:00Z, to: 2027-01-04T00:00:00Z}
+    - {from: 8:00, to: "9:00", days: [Fri]}
+  suspend: true
+  kind: evacuate
+  scope: {region: us-west, zone: a, service: shop/checkout}
+  shape: {ramp: 2m, hold: 10m}
+  objective: 5s
+  calls: {maxErrorIncreasePercent: 0.5, maxLatencyIncreasePercent: 40, recordOnly: true}
+  alarms: [{name: errors, query: "rate(errors[1m])", prometheus: "http://prometheus:9090", max: 0.5, min: -1}]
+`)
+	if len(l.Errors) > 0 {
+		t.Fatal(l.Errors)
+	}
+	var got catalog.Schedule
+	must.OK(t, json.Unmarshal(l.Objects[0].Spec, &got))
+	want := catalog.Schedule{
+		Region: "eu-central",
+		Days:   []string{"tue", "thu"},
+		At:     []string{"09:30", "15:30"},
+		Blocked: []catalog.Window{
+			{From: "2026-12-20T00:00:00Z", To: "2027-01-04T00:00:00Z"},
+			{From: "08:00", To: "09:00", Days: []string{"fri"}},
+		},
+		Suspend:   true,
+		Kind:      catalog.DrillEvacuate,
+		Scope:     catalog.Scope{Region: "us-west", Zone: "a", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}},
+		Shape:     catalog.Shape{Ramp: catalog.Duration(2 * time.Minute), Hold: catalog.Duration(10 * time.Minute)},
+		Objective: catalog.Duration(5 * time.Second),
+		// The error increase is stored in hundredths of a percent.
+		Calls: catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 40, RecordOnly: true},
+		Alarms: []catalog.Alarm{
+			{Name: "errors", Query: "rate(errors[1m])", Prometheus: "http://prometheus:9090", Min: new(-1.0), Max: new(0.5)},
+		},
+	}
+	if diff := cmp.Diff(want, got.Canonical()); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
 	}
 }
 
@@ -175,7 +233,7 @@ func FuzzLoad(f *testing.F) {
 	f.Add(service + "spec: {ports: [{port: 80}], check: {http: {headers: {A: b}}}, endpoints: [{address: '::1', id: x}]}")
 	f.Add(service + `spec: {ports: [{port: 80}], check: {grpc: {service: "\n\ta\x7f\x85\ufeff"}}}`)
 	f.Add(header("MTLSPolicy", "name: a, namespace: b") + "spec: {callers: [a/b], ports: [1], redirect: {a: b}}")
-	f.Add("kind: DrillSchedule\nname: s\nspec: {at: ['10:00'], kind: evacuate, scope: {region: r, service: a/b}, shape: {hold: 5m}}")
+	f.Add(header("DrillSchedule", "name: s") + "spec: {at: ['10:00'], kind: evacuate, scope: {region: r, service: a/b}, shape: {hold: 5m}}")
 	f.Fuzz(checkRoundTrip)
 }
 

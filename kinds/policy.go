@@ -14,7 +14,7 @@ import (
 func ResolutionPolicyKind() *Kind {
 	return Declare(Declaration[catalog.Policy]{
 		Info: Info{
-			Name: KindResolutionPolicy, Plural: "resolutionpolicies", Aliases: []string{"policy", "policies", "respol"}, ShortForm: "Policy",
+			Name: KindResolutionPolicy, Plural: "resolutionpolicies", Aliases: []string{"policy", "policies", "respol"},
 			Namespaced: true, GlobalName: catalog.DefaultPolicy, StoredAs: catalog.KindPolicy, Role: catalog.RoleOperator,
 			Kubernetes: Resource{Component: kindindex.Core}, // package intents reads it
 		},

@@ -70,7 +70,7 @@ func TestObjectsMayShareAnInlineCA(t *testing.T) {
 
 func TestAnEmptyFieldDoesNotSilentlyTakeItsDefault(t *testing.T) {
 	const backend = "backendRefs: [{name: a, port: 80}]"
-	schedule := "kind: DrillSchedule\nname: s\nspec: {at: ['10:00'], kind: evacuate, shape: {hold: 5m}, "
+	schedule := header("DrillSchedule", "name: s") + "spec: {at: ['10:00'], kind: evacuate, shape: {hold: 5m}, "
 	for text, want := range map[string]string{
 		routeWithRules("[{backendRefs: [{name: a, weight: }]}]"):                                    "mistakes [f:6: spec.rules[0].backendRefs[0].weight: expected",
 		routeWithRules("[{backendRefs: [{name: a, weight: null}]}]"):                                "f:6: httproute/shop/web: spec.rules[0].backendRefs[0].weight is empty",
@@ -104,7 +104,6 @@ func TestTheDefaultNamespace(t *testing.T) {
 		header("ResolutionPolicy", "name: default") + "spec: {}":             "[resolutionpolicy/default] []",
 		header("ResolutionPolicy", "name: default") + "spec: {service: a}":   "[resolutionpolicy/shop/a] []",
 		header("DrillGate", "name: a") + "spec: {operators: [a]}":            "[drillgate/a] []",
-		"kind: Policy\nname: a\nspec: {}":                                    "[resolutionpolicy/shop/a] []",
 		header("ResolutionPolicy", "name: a, namespace: other") + "spec: {}": `is in the namespace "other", but --namespace is "shop"`,
 		"services: [{name: other/a, headless: true}]":                        `is in the namespace "other", but --namespace is "shop"`,
 	} {

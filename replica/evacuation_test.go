@@ -15,7 +15,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/internal/api/evacuationpb"
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
@@ -68,12 +67,11 @@ func TestEvacuationAndFailbackInThreeRegions(t *testing.T) {
 	t.Run("failback", fed.failback)
 }
 
-// scopedEvacuation evacuates a percentage of a zone and of a region. It mixes in calls of the older API, which knows only
-// whole regions.
+// scopedEvacuation evacuates a percentage of a zone and of a region. The evacuation of a whole region is stored as another kind.
 func (fed threeRegions) scopedEvacuation(t *testing.T) {
 	ctx := t.Context()
 	conn := newSocketClient(t, fed.asia).conn
-	client, legacyClient := evacuationpb.NewEvacuationsClient(conn), pb.NewOperatorClient(conn)
+	client := evacuationpb.NewEvacuationsClient(conn)
 	request := func(scope *evacuationpb.Scope, percent uint32) *evacuationpb.StartRequest {
 		return &evacuationpb.StartRequest{Scope: scope, Percent: percent, Duration: durationpb.New(time.Hour)}
 	}
@@ -108,8 +106,8 @@ func (fed threeRegions) scopedEvacuation(t *testing.T) {
 
 	must.Get(client.Start(ctx, request(zone, 25)))
 	fed.awaitShares(t, "a quarter leaves the zone", percentByRegion{"eu-central": 75, "us-west": 25})
-	if listed := must.Get(legacyClient.ListEvacuations(ctx, &pb.ListEvacuationsRequest{})); len(listed.GetEvacuations()) > 0 {
-		t.Errorf("an older client would take this for the evacuation of a region: %v", listed)
+	if listed := must.Get(client.List(ctx, &evacuationpb.ListRequest{})); len(listed.GetEvacuations()) > 0 {
+		t.Errorf("it is listed as the evacuation of a whole region: %v", listed)
 	}
 	if listed := must.Get(client.List(ctx, &evacuationpb.ListRequest{})).GetScopedEvacuations(); len(listed) != 1 ||
 		listed[0].GetScope().GetMovedPercent() != 25 {
@@ -117,12 +115,12 @@ func (fed threeRegions) scopedEvacuation(t *testing.T) {
 	}
 	must.Get(client.Stop(ctx, &evacuationpb.StopRequest{Scope: zone}))
 
-	must.Get(legacyClient.Evacuate(ctx, &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Hour)}))
+	must.Get(client.Start(ctx, request(region, 100)))
 	must.Get(client.Start(ctx, request(region, 40)))
 	fed.awaitShares(t, "a partial evacuation replaces the whole one", percentByRegion{"eu-central": 60, "us-west": 40})
 	must.Get(client.Stop(ctx, &evacuationpb.StopRequest{Scope: region, Return: durationpb.New(24 * time.Hour)}))
 	fed.awaitShares(t, "the return begins", percentByRegion{"eu-central": 62, "us-west": 38})
-	must.Get(legacyClient.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: "eu-central"}))
+	must.Get(client.Stop(ctx, &evacuationpb.StopRequest{Scope: region}))
 	fed.awaitShares(t, "the traffic is back", percentByRegion{"eu-central": 100})
 }
 

@@ -13,10 +13,11 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/nameserver"
+	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/suite"
 )
 
@@ -60,9 +61,9 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	awaitAnswer("db", "127.0.0.1")
 
 	// Applied services can have host names too. Only the name that does not resolve may cause a warning.
-	apply := func() *pb.ApplyServicesResponse {
+	apply := func() *kindspb.Change {
 		const document = "services: [{name: shop/cache, ports: [{port: 6379}], endpoints: [{address: cache.test}, {address: missing.test}]}]"
-		return must.Get(west.operatorServer().ApplyServices(t.Context(), &pb.ApplyServicesRequest{Document: []byte(document)}))
+		return must.Get(west.objects().Apply(t.Context(), requests.Services(document))).GetChanges()[0]
 	}
 	if warnings := apply().GetWarnings(); slices.ContainsFunc(warnings, func(w string) bool { return !strings.Contains(w, "missing.test") }) {
 		t.Errorf("got the warnings %q", warnings)
@@ -86,7 +87,7 @@ func TestHostNameEndpointsFailOverAndSurviveResolverOutage(t *testing.T) {
 	west.awaitProblem(t, "host-name-unresolved", "db.west.test", "stay in use")
 	awaitAnswer("db", "127.0.0.1")
 	awaitAnswer("cache", "127.0.0.31")
-	if action := apply().GetChanges()[0].GetAction(); action != "unchanged" {
+	if action := apply().GetAction(); action != "unchanged" {
 		t.Errorf("the same document has %s the service", action)
 	}
 

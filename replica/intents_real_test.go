@@ -20,7 +20,9 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/replica/intents"
@@ -240,11 +242,12 @@ func TestResolutionPolicyOnRealAPIServers(t *testing.T) {
 	fed.expectEventPrefix(east, v1alpha1.KindResolutionPolicy, "young", "Conflict",
 		"Warning ResolutionPolicy shop/old of cluster us-west-1 is older")
 
-	list, err := fed.agents[east][0].operatorServer().ListPolicies(t.Context(), &pb.ListPoliciesRequest{})
+	request := &kindspb.ListRequest{Kind: kinds.KindResolutionPolicy, FromClusters: true}
+	list, err := fed.agents[east][0].objects().List(t.Context(), request)
 	must.OK(fed, err)
 	// The first entry is the younger policy, which names the older one as the winner.
-	if all := list.GetClusterPolicies(); len(all) != 2 || all[0].GetStanding() != string(catalog.StandsBehindOlder) ||
-		all[0].GetWinner() != "us-west-1/shop/old" || all[1].GetService() != "shop/checkout" {
+	if all := list.GetObjects(); len(all) != 2 || all[1].GetName() != "shop/checkout" || !all[1].GetStatus().GetAccepted() ||
+		!slices.Equal(all[0].GetStatus().GetProblems(), []string{"shop/young is behind an older policy: us-west-1/shop/old"}) {
 		t.Errorf("expected operators to be shown both, found %v", all)
 	}
 

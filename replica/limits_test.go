@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/requests"
 )
 
 func mustWrite(t *testing.T, a *agent, cmd state.Command) {
@@ -91,7 +92,7 @@ func TestApplyingServicesStopsAtTheLimitOfEndpoints(t *testing.T) {
 		for i := range endpoints {
 			document += fmt.Sprintf("      - {address: 127.0.0.%d}\n", i+1)
 		}
-		_, err := west.operatorServer().ApplyServices(t.Context(), &pb.ApplyServicesRequest{Document: []byte(document)})
+		_, err := west.objects().Apply(t.Context(), requests.Services(document))
 		return err
 	}
 	// importEndpoints replaces the copy of the region eu with one that has so many endpoints, in sets of up to 10,000. eu is not in

@@ -18,6 +18,7 @@ import (
 
 	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/port"
@@ -69,13 +70,20 @@ func createOperator(t *testing.T, by pb.OperatorClient, name string) *identity.S
 	return source
 }
 
-type operatorClient struct{ pb.OperatorClient }
+type operatorClient struct {
+	pb.OperatorClient
+	objects kindspb.ObjectsClient
+}
 
 // connectOperator returns once the operator's connection works.
 func connectOperator(t *testing.T, source *identity.Source, to *agent) *operatorClient {
 	t.Helper()
 	c := &operatorClient{}
-	dialOnce(t, source, to, func(conn *grpc.ClientConn) error { c.OperatorClient = pb.NewOperatorClient(conn); return c.call(t) })
+	dialOnce(t, source, to, func(conn *grpc.ClientConn) error {
+		c.OperatorClient = pb.NewOperatorClient(conn)
+		c.objects = kindspb.NewObjectsClient(conn)
+		return c.call(t)
+	})
 	return c
 }
 

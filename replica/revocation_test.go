@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/suite"
 )
 
@@ -139,7 +140,7 @@ func TestTaintRevokesWhatItsOperatorsCreated(t *testing.T) {
 				t.Errorf("%s: expected a refusal, found %v", name, err)
 			}
 		}
-		must.Get(ada.ApplyPolicy(t.Context(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(`{"regionOrder":["east"]}`)}))
+		must.Get(ada.objects.Apply(t.Context(), requests.Policy("shop/checkout", `{"regionOrder":["east"]}`)))
 		expectRefusal(t, forgedToWest.call(t), "is not on record")
 		_, err := pb.NewFederationClient(forgedToEast.conn).AdmitReplica(t.Context(), &pb.AdmitReplicaRequest{IssuingRegion: "west"})
 		expectRefusal(t, err, "is tainted")

@@ -13,11 +13,14 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/replica/operator"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // simLedger records the operator commands that the replicas of a simulated federation have acknowledged. This file runs those
@@ -107,8 +110,8 @@ func (f *simFederation) command(n *simNode, what string, call func(context.Conte
 func (f *simFederation) addService(n *simNode) error {
 	name := catalog.ServiceName{Namespace: "shop", Name: fmt.Sprint("added-", f.ledger.commands)}
 	document := fmt.Sprintf("services: [{name: %s, ports: [{port: 80}], endpoints: [{address: %s}]}]", name, n.home.address(250))
-	acked, err := f.command(n, "services apply "+name.String(), func(ctx context.Context, s *operator.Server) error {
-		_, err := s.ApplyServices(ctx, &pb.ApplyServicesRequest{Document: []byte(document)})
+	acked, err := f.command(n, "apply "+name.String(), func(ctx context.Context, _ *operator.Server) error {
+		_, err := n.objects().Apply(ctx, requests.Services(document))
 		return err
 	})
 	if err == nil {
@@ -165,16 +168,16 @@ func (l *simLedger) noteUncertain(key catalog.ObjectKey) {
 }
 
 func (f *simFederation) applyPolicy(n *simNode, service string) error {
-	spec := fmt.Appendf(nil, `{"overprovisioningPercent": %d}`, 101+f.ledger.commands) // differs for every command
-	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindPolicy, Name: service}, "apply", func(ctx context.Context, s *operator.Server) error {
-		_, err := s.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: service, Spec: spec})
+	spec := fmt.Sprintf(`{"overprovisioningPercent": %d}`, 101+f.ledger.commands) // differs for every command
+	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindPolicy, Name: service}, "apply", func(ctx context.Context, _ *operator.Server) error {
+		_, err := n.objects().Apply(ctx, requests.Policy(service, spec))
 		return err
 	})
 }
 
 func (f *simFederation) deletePolicy(n *simNode, service string) error {
-	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindPolicy, Name: service}, "delete", func(ctx context.Context, s *operator.Server) error {
-		_, err := s.DeletePolicy(ctx, &pb.DeletePolicyRequest{Name: service})
+	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindPolicy, Name: service}, "delete", func(ctx context.Context, _ *operator.Server) error {
+		_, err := n.objects().Delete(ctx, requests.Policy(service, ""))
 		return err
 	})
 }
@@ -182,7 +185,9 @@ func (f *simFederation) deletePolicy(n *simNode, service string) error {
 func (f *simFederation) evacuate(n *simNode, region string) error {
 	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: region}, "start",
 		func(ctx context.Context, s *operator.Server) error {
-			_, err := s.Evacuate(ctx, &pb.EvacuateRequest{Region: region, Duration: durationpb.New(2 * time.Hour)})
+			_, err := (&evacuation.Service{Store: s.Store()}).Start(ctx, &evacuationpb.StartRequest{
+				Scope: &evacuationpb.Scope{Region: region}, Percent: 100, Duration: durationpb.New(2 * time.Hour),
+			})
 			return err
 		})
 }
@@ -190,7 +195,8 @@ func (f *simFederation) evacuate(n *simNode, region string) error {
 func (f *simFederation) stopEvacuation(n *simNode, region string) error {
 	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: region}, "stop",
 		func(ctx context.Context, s *operator.Server) error {
-			_, err := s.StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: region})
+			request := &evacuationpb.StopRequest{Scope: &evacuationpb.Scope{Region: region}}
+			_, err := (&evacuation.Service{Store: s.Store()}).Stop(ctx, request)
 			return err
 		})
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/replay"
+	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/virtualnet"
 )
 
@@ -317,7 +318,7 @@ func (f *simFederation) publishWeb(n *simNode) error {
 	}
 	ctx, cancel := commandContext()
 	defer cancel()
-	_, err := n.operatorServer().ApplyServices(ctx, &pb.ApplyServicesRequest{Document: []byte(document)})
+	_, err := n.objects().Apply(ctx, requests.Services(document))
 	return err
 }
 

@@ -28,6 +28,7 @@ import (
 	"github.com/federator/federator/test/performance/result"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/virtualnet"
 )
 
@@ -163,14 +164,14 @@ func (f *sizedFederation) publishServices(count int) {
 			}
 		}
 		ctx, cancel := commandContext()
-		_, err := region.leader().operatorServer().ApplyServices(ctx, &pb.ApplyServicesRequest{Document: []byte(document.String())})
+		_, err := region.leader().objects().Apply(ctx, requests.Services(document.String()))
 		cancel()
 		must.OK(f.t, err)
 	}
 	policy := must.Get(json.Marshal(catalog.Policy{Capacity: &catalog.Capacity{RequestsPerEndpoint: sizingCapacity}}))
 	for _, name := range f.services {
 		ctx, cancel := commandContext()
-		_, err := f.regions[0].leader().operatorServer().ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: name.String(), Spec: policy})
+		_, err := f.regions[0].leader().objects().Apply(ctx, requests.Policy(name.String(), string(policy)))
 		cancel()
 		must.OK(f.t, err)
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -150,20 +149,12 @@ func (f *fakeAgent) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*p
 	return &pb.ReportDrillResponse{Id: "d1", Report: report, Verdict: verdict}, nil
 }
 
-func (f *fakeAgent) CreateGate(_ context.Context, r *pb.CreateGateRequest) (*pb.GateInfo, error) {
-	return &pb.GateInfo{Name: r.GetName(), Operators: slices.Sorted(slices.Values(r.GetOperators()))}, nil
-}
-
 func (f *fakeAgent) OpenGate(_ context.Context, r *pb.OpenGateRequest) (*pb.GateInfo, error) {
 	return &pb.GateInfo{Name: r.GetName(), Open: true, OpenUntil: atHour(9)}, nil
 }
 
 func (f *fakeAgent) CloseGate(_ context.Context, r *pb.CloseGateRequest) (*pb.GateInfo, error) {
 	return &pb.GateInfo{Name: r.GetName()}, nil
-}
-
-func (f *fakeAgent) DeleteGate(context.Context, *pb.DeleteGateRequest) (*pb.DeleteGateResponse, error) {
-	return &pb.DeleteGateResponse{}, nil
 }
 
 func (f *fakeAgent) ListGates(context.Context, *pb.ListGatesRequest) (*pb.ListGatesResponse, error) {
@@ -178,13 +169,6 @@ func (f *fakeAgent) ListGates(context.Context, *pb.ListGatesRequest) (*pb.ListGa
 		},
 		{Name: "vault", Missing: true, Policies: []string{"default"}},
 	}}, nil
-}
-
-func (f *fakeAgent) ApplySchedule(_ context.Context, r *pb.ApplyScheduleRequest) (*pb.ApplyScheduleResponse, error) {
-	if r.GetName() == "refused" {
-		return nil, status.Error(codes.PermissionDenied, "expected the role operator, found viewer")
-	}
-	return &pb.ApplyScheduleResponse{Action: "created", Warnings: []string{"it could not run"}}, nil
 }
 
 const scheduleOfTest = `{"region":"eu-central","days":["tue"],"at":["10:00"],"kind":"evacuate",` +
@@ -203,10 +187,6 @@ func (f *fakeAgent) ListSchedules(context.Context, *pb.ListSchedulesRequest) (*p
 		},
 		{Name: "paused", Scope: "us-west/a", Region: "us-west", Suspended: true},
 	}}, nil
-}
-
-func (f *fakeAgent) DeleteSchedule(context.Context, *pb.DeleteScheduleRequest) (*pb.DeleteScheduleResponse, error) {
-	return &pb.DeleteScheduleResponse{}, nil
 }
 
 func (f *fakeAgent) RunSchedule(context.Context, *pb.RunScheduleRequest) (*pb.DrillInfo, error) {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pb"
 )
 
@@ -31,7 +32,6 @@ type fakeAgent struct {
 	noQueries       bool // no client sent a query during the drill
 
 	// The agent records the requests in these fields.
-	applied []*pb.ApplyPolicyRequest
 	started []string // the JSON spec of each drill that was started
 	polls   int      // calls of GetDrill
 	reports int      // calls of ReportDrill that asked for JSON
@@ -42,6 +42,7 @@ func serve(t *testing.T, agent pb.OperatorServer) string {
 	t.Helper()
 	server := grpc.NewServer()
 	pb.RegisterOperatorServer(server, agent)
+	evacuationpb.RegisterEvacuationsServer(server, fakeEvacuations{})
 	return serveOnSocket(t, server)
 }
 
@@ -208,37 +209,31 @@ func (f *fakeAgent) ListAudit(context.Context, *pb.ListAuditRequest) (*pb.ListAu
 	}}}, nil
 }
 
-func (f *fakeAgent) ApplyPolicy(_ context.Context, r *pb.ApplyPolicyRequest) (*pb.ApplyPolicyResponse, error) {
-	if r.GetName() == "shop/invalid" {
-		return nil, status.Error(codes.InvalidArgument, "the agent knows better")
-	}
-	if r.GetName() == "shop/refused" {
-		return nil, status.Error(codes.PermissionDenied, "expected the role operator, found viewer")
-	}
-	f.applied = append(f.applied, r)
-	return &pb.ApplyPolicyResponse{Action: "created", Warnings: []string{"region mars is not known"}}, nil
+// fakeEvacuations has one evacuation, of eu-central.
+type fakeEvacuations struct {
+	evacuationpb.UnimplementedEvacuationsServer
 }
 
-func (f *fakeAgent) GetPolicy(_ context.Context, r *pb.GetPolicyRequest) (*pb.PolicyInfo, error) {
-	return &pb.PolicyInfo{Name: r.GetName(), Spec: []byte(`{"regionOrder":["us-west"],"ramp":"10s"}`)}, nil
+func (fakeEvacuations) List(context.Context, *evacuationpb.ListRequest) (*evacuationpb.ListResponse, error) {
+	return &evacuationpb.ListResponse{Evacuations: []*pb.EvacuationInfo{evacuated("eu-central")}}, nil
 }
 
-func (f *fakeAgent) ListEvacuations(context.Context, *pb.ListEvacuationsRequest) (*pb.ListEvacuationsResponse, error) {
-	return &pb.ListEvacuationsResponse{Evacuations: []*pb.EvacuationInfo{evacuated("eu-central")}}, nil
+func (fakeEvacuations) FindWeakened(context.Context, *evacuationpb.StartRequest) (*evacuationpb.Weakened, error) {
+	return &evacuationpb.Weakened{}, nil
 }
 
-func (f *fakeAgent) Evacuate(_ context.Context, r *pb.EvacuateRequest) (*pb.EvacuationInfo, error) {
+func (fakeEvacuations) Start(_ context.Context, r *evacuationpb.StartRequest) (*pb.EvacuationInfo, error) {
 	if r.GetDuration().AsDuration() > 24*time.Hour {
 		return nil, status.Error(codes.InvalidArgument, "an evacuation lasts 1s to 24h, found 25h")
 	}
-	e := evacuated(r.GetRegion())
+	e := evacuated(r.GetScope().GetRegion())
 	e.Forced = r.GetForce()
 	e.Ignored = "for 1 service(s): shop/ledger (it would leave nothing that may serve)"
 	return e, nil
 }
 
-func (f *fakeAgent) StopEvacuation(context.Context, *pb.StopEvacuationRequest) (*pb.StopEvacuationResponse, error) {
-	return &pb.StopEvacuationResponse{}, nil
+func (fakeEvacuations) Stop(context.Context, *evacuationpb.StopRequest) (*evacuationpb.StopResponse, error) {
+	return &evacuationpb.StopResponse{}, nil
 }
 
 func (f *fakeAgent) CreateToken(_ context.Context, r *pb.CreateTokenRequest) (*pb.CreateTokenResponse, error) {

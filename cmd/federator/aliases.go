@@ -4,8 +4,7 @@ import "github.com/spf13/cobra"
 
 // addAliases gives all commands below parent their alternative names, such as "ls" for "list".
 //
-// The verb that undoes something is "delete". Releases 0.1 and 0.2 also used "remove" and
-// "revoke", which stay as aliases, and the flag --remove, which stays as a hidden flag.
+// The verb that undoes something is "delete". People also type "remove", "rm" and "revoke" by habit, and the flag --remove.
 func addAliases(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		addAliases(cmd)
@@ -26,8 +25,6 @@ func addAliases(parent *cobra.Command) {
 			}
 		case "list":
 			cmd.Aliases = append(cmd.Aliases, "ls")
-		case "get":
-			cmd.SuggestFor = []string{"show", "describe"}
 		case "check":
 			cmd.SuggestFor = []string{"validate", "lint"}
 		}

@@ -9,16 +9,17 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pb"
 )
 
 // stoppingAgent is an agent that shuts down in the middle of a call.
 type stoppingAgent struct {
-	fakeAgent
+	fakeEvacuations
 	stop func()
 }
 
-func (s *stoppingAgent) Evacuate(ctx context.Context, _ *pb.EvacuateRequest) (*pb.EvacuationInfo, error) {
+func (s *stoppingAgent) Start(ctx context.Context, _ *evacuationpb.StartRequest) (*pb.EvacuationInfo, error) {
 	go s.stop()
 	<-ctx.Done()
 	return nil, ctx.Err()
@@ -33,7 +34,7 @@ func TestInterruptedCallReportsUnknownOutcome(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := grpc.NewServer()
-	pb.RegisterOperatorServer(server, &stoppingAgent{stop: server.Stop})
+	evacuationpb.RegisterEvacuationsServer(server, &stoppingAgent{stop: server.Stop})
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(l) }()
 	_, errOut, code := runCLI(t, noStdin, "evacuate", "us-west", "--for", "10m", "--socket", socket)

@@ -12,10 +12,9 @@ import (
 	"github.com/federator/federator/internal/yamlfile"
 )
 
-// Each check command validates a file offline. A valid file passes, possibly with warnings, and an invalid file is a usage
+// "services check" validates a file offline. A valid file passes, possibly with warnings, and an invalid file is a usage
 // error.
 func TestCheckFileNeedsNoAgent(t *testing.T) {
-	const policy = "kind: Policy\nname: default\nspec: {safety: {minRegions: \"1\"}}\n"
 	for _, tt := range []struct{ command, file, want string }{
 		{
 			command: "services check",
@@ -32,17 +31,6 @@ func TestCheckFileNeedsNoAgent(t *testing.T) {
 			command: "services check",
 			file:    "services:\n- name: shop/a\n  ports: [{port: 80}]\n  check: {https: {headers: {Authorization: Bearer x}}}\n",
 			want:    "warning: service shop/a: the header Authorization",
-		},
-		{command: "policy check", file: policy, want: "valid: 1 policies"},
-		{
-			command: "export-rule check",
-			file:    "kind: ExportRule\nname: a\nspec: {services: [shop/*], clusters: []}\n",
-			want:    "valid: 1 export rules",
-		},
-		{
-			command: "drill schedule check",
-			file:    "kind: DrillSchedule\nname: a\nspec: {at: [\"10:00\"], kind: evacuate, scope: {region: us-west}, shape: {hold: 10m}}\n",
-			want:    "valid: 1 schedules",
 		},
 	} {
 		args := append(strings.Fields(tt.command), "-f", "-")

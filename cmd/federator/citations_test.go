@@ -13,15 +13,14 @@ var (
 	citedCommand = regexp.MustCompile(`\bfederator ((?:[a-z][a-z-]* ?){1,3})`)
 )
 
-// Every "federator ..." in a code span or code block of the documentation must name an existing command. Only the changelog may
-// name a command that a newer command has superseded.
+// Every "federator ..." in a code span or code block of the documentation must name an existing command. The changelog
+// also names deleted ones, so it is left out.
 func TestDocumentedCommandsExist(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no pages", err)
 	}
-	const changelog = "../../CHANGELOG.md"
-	for _, path := range append(pages, "../../README.md", "../../ARCHITECTURE.md", changelog) {
+	for _, path := range append(pages, "../../README.md", "../../ARCHITECTURE.md") {
 		for _, snippet := range quotedCode.FindAllString(readPage(t, path), -1) {
 			snippet = strings.ReplaceAll(snippet, "-u federator ", "") // this is the user name in a sudo command
 			for _, match := range citedCommand.FindAllStringSubmatch(snippet, -1) {
@@ -32,8 +31,6 @@ func TestDocumentedCommandsExist(t *testing.T) {
 				case strings.HasPrefix(subcommands, "help"): // cobra adds this command only when it runs
 				case !cmd.HasParent() || unknownSubcommand:
 					t.Errorf("%s names %q, which is no command", path, citation)
-				case cmd.Annotations[supersededBy] != "" && path != changelog:
-					t.Errorf("%s names %q; show federator %s instead", path, citation, cmd.Annotations[supersededBy])
 				}
 			}
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"flag"
 	"os"
@@ -9,9 +10,15 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/connect"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/test/support/leaks"
+	"github.com/federator/federator/test/support/requests"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -49,8 +56,6 @@ func TestCommandTextOutput(t *testing.T) {
 		{"endpoints", "endpoints shop/checkout"},
 		{"resolve", "resolve shop/checkout --from us-west/a"},
 		{"audit", "audit --since 1h"},
-		{"policy-get", "policy get default"},
-		{"policy-get-json", "policy get default -o json"},
 		{"evacuate", "evacuate us-west --for 10m --reason power --force"},
 		{"evacuations", "evacuate"},
 		{"evacuate-stop", "evacuate us-west --stop"},
@@ -140,7 +145,7 @@ func TestExitCodes(t *testing.T) {
 		{command: "evacuate us-west --stop --for 1m", socket: healthy, code: exitUsage, want: "exclude each other"},
 		{command: "evacuate us-west --stop --force", socket: healthy, code: exitUsage, want: "exclude each other"},
 		{command: "evacuate --force", socket: healthy, code: exitUsage, want: "REGION is missing"},
-		{command: "policy apply", socket: unhealthy, code: exitUsage, want: "--file is missing"},
+		{command: "apply", socket: unhealthy, code: exitUsage, want: "no file was given"},
 		{command: "status --address x:1", socket: unhealthy, code: exitUsage, want: "--address needs --identity"},
 		{command: "status --identity x", socket: unhealthy, code: exitUsage, want: "--identity needs --address"},
 		{
@@ -167,49 +172,21 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// The fake agent accepts the first of these policies, and refuses the second.
-const policies = `kind: Policy
-name: shop/checkout
-spec: {regionOrder: [us-west]}
----
-kind: Policy
-name: shop/refused
-spec: {regionOrder: [us-west]}
-`
-
-// The agent accepts shop/checkout with a warning, and then refuses shop/refused. The command fails, but reports both results.
-func TestPolicyApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
-	agent := &fakeAgent{}
-	out, errOut, code := runCLI(t, policies, "policy", "apply", "-f", "-", "--socket", serve(t, agent))
-	if code != exitFailed || !strings.Contains(errOut, "policy shop/refused: expected the role operator") {
-		t.Errorf("exit code %d, stderr %q", code, errOut)
-	}
-	if want := "policy shop/checkout created\n  warning: region mars is not known\n"; out != want {
-		t.Errorf("got %q, want %q", out, want)
-	}
-	if len(agent.applied) != 1 || string(agent.applied[0].GetSpec()) != `{"regionOrder":["us-west"]}` {
-		t.Errorf("the agent was sent %v", agent.applied)
-	}
+// refusingObjects finds every object invalid.
+type refusingObjects struct {
+	kindspb.UnimplementedObjectsServer
 }
 
-// The last document of the file has an unknown field, so not even the valid documents before it are sent to the agent.
-func TestPolicyApplyWithInvalidFileChangesNothing(t *testing.T) {
-	agent := &fakeAgent{}
-	file := policies + "---\nkind: Policy\nname: x/y\nspec: {bogus: 1}\n"
-	_, errOut, code := runCLI(t, file, "policy", "apply", "-f", "-", "--socket", serve(t, agent))
-	if code != exitFailed || !strings.Contains(errOut, "bogus") {
-		t.Errorf("got exit code %d and %q, want a failure that names the unknown field", code, errOut)
-	}
-	if len(agent.applied) != 0 {
-		t.Errorf("the agent has applied %v, want nothing", agent.applied)
-	}
+func (refusingObjects) Apply(context.Context, *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error) {
+	return nil, status.Error(codes.InvalidArgument, "the agent knows better")
 }
 
-// The fake agent rejects shop/invalid with InvalidArgument. That code usually means a wrong command line, but here the file is wrong.
+// InvalidArgument usually means a wrong command line, but here the file is wrong.
 func TestFileErrorFromAgentIsNotAUsageError(t *testing.T) {
-	document := "kind: Policy\nname: shop/invalid\nspec: {regionOrder: [us-west]}\n"
-	_, errOut, code := runCLI(t, document, "policy", "apply", "-f", "-", "--socket", serve(t, &fakeAgent{}))
-	if code != exitFailed || !strings.Contains(errOut, "shop/invalid: the agent knows better") {
+	server := grpc.NewServer()
+	kindspb.RegisterObjectsServer(server, refusingObjects{})
+	_, errOut, code := runCLI(t, requests.PolicyDocument("default", "{}"), "apply", "-f", "-", "--socket", serveOnSocket(t, server))
+	if code != exitFailed || !strings.Contains(errOut, "the agent knows better") {
 		t.Errorf("exit code %d, stderr %q", code, errOut)
 	}
 }

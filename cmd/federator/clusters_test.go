@@ -142,12 +142,12 @@ func TestSuggestedCommandsGetTheContextFlag(t *testing.T) {
 			want:   "to end it now: federator evacuate $FLAGS us-west --stop",
 		},
 		{
-			action: "make it: federator drill gate create night --operators NAME",
-			want:   "make it: federator drill gate create $FLAGS night --operators NAME",
+			action: "open it: federator drill gate open night --for 1h",
+			want:   "open it: federator drill gate open $FLAGS night --for 1h",
 		},
 		{
-			action: "federator drill schedule apply; or suspend it",
-			want:   "federator drill schedule apply $FLAGS; or suspend it",
+			action: "federator drill schedule list; or suspend it",
+			want:   "federator drill schedule list $FLAGS; or suspend it",
 		},
 		{
 			action: "is the region a member? See federator status; the authority",

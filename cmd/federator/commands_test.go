@@ -22,7 +22,7 @@ func TestDeleteVerbAndItsAliases(t *testing.T) {
 	root := newApp(emptyEnv, cli.Stdio{}).root()
 	for typed, want := range map[string]string{
 		"token revoke": "token delete", "svid token revoke": "svid token delete", "dns remove": "dns delete",
-		"region remove": "region delete", "policy rm": "policy delete", "operator remove": "operator delete",
+		"region remove": "region delete", "token rm": "token delete", "operator remove": "operator delete",
 		"token ls": "token list", "link": "join",
 	} {
 		if c, rest, err := root.Find(strings.Fields(typed)); err != nil || len(rest) > 0 || c.CommandPath() != "federator "+want {
@@ -52,10 +52,10 @@ func TestCommandsDoWhatTheirNamesSuggest(t *testing.T) {
 		{"evacuate list --for 10m" + socket, exitOK, "\nlist  "}, // with --for, "list" is the name of a region
 		{"region list" + socket, exitOK, "eu-central  control-plane-lost"},
 		{"region list -o yaml" + socket, exitOK, "regions:\n- authority: true"},
-		{"services get shop/checkout" + socket, exitOK, "5 of 6 endpoints"},
-		{"services get shop/ledger -o yaml --socket " + serve(t, &pagingAgent{}), exitOK, "headless: true"},
-		{"services get shop/other" + socket, exitFailed, "shop/other does not exist"},
-		{"services get checkout" + socket, exitUsage, "expected NAMESPACE/NAME"},
+		{"get service shop/checkout" + socket, exitOK, "5 of 6 endpoints"},
+		{"get service shop/ledger -o yaml --socket " + serve(t, &pagingAgent{}), exitOK, "headless: true"},
+		{"get service shop/other" + socket, exitFailed, "shop/other does not exist"},
+		{"get service checkout" + socket, exitUsage, "expected NAMESPACE/NAME"},
 		{"link --context us-west" + config, exitUsage, "--to is missing"},
 		{"unexport checkout -n shop", exitUsage, "--context is missing"},
 		{"unexport checkout -n shop --context us-west" + config, exitFailed, "127.0.0.1:1"},

@@ -28,14 +28,11 @@ func TestDrillCommandOutput(t *testing.T) {
 		{"drill-list", "drill list", exitOK},
 		{"drill-status", "drill status", exitOK},
 		{"drill-report", "drill report -o html", exitOK},
-		{"drill-gate-create", "drill gate create till --operators bo,ada", exitOK},
 		{"drill-gate-open", "drill gate open till --for 1h", exitOK},
 		{"drill-gate-close", "drill gate close till", exitOK},
 		{"drill-gate-list", "drill gate list", exitOK},
-		{"drill-gate-delete", "drill gate delete till", exitOK},
 		{"drill-schedule-list", "drill schedule list", exitOK},
 		{"drill-schedule-run", "drill schedule run tuesdays", exitOK},
-		{"drill-schedule-delete", "drill schedule delete tuesdays", exitOK},
 	} {
 		t.Run(tc.golden, func(t *testing.T) {
 			out, errOut, code := runCLI(t, noStdin, append(strings.Fields(tc.command), "--socket", serve(t, &fakeAgent{}))...)
@@ -153,13 +150,11 @@ func TestDrillUsageErrors(t *testing.T) {
 		"drill start --evacuate us-west --alarm-query q=up --alarm-prometheus http://p": "expected min, max or both",
 		"drill start --evacuate us-west --max-error-increase-percent 0":                 "expected a percentage from 0.01 to 100",
 		"drill start --evacuate us-west --max-latency-increase-percent 0":               "expected at least 1",
-		"drill extend d1":        "--by is missing",
-		"drill gate open till":   "--for is missing",
-		"drill gate create till": "--operators is missing",
-		"drill report -o pdf":    "expected text, json, yaml or html",
-		"drill status -o html":   "expected text, json or yaml",
-		"drill schedule apply":   "--file is missing",
-		"drill bogus":            `unknown command "bogus"`,
+		"drill extend d1":      "--by is missing",
+		"drill gate open till": "--for is missing",
+		"drill report -o pdf":  "expected text, json, yaml or html",
+		"drill status -o html": "expected text, json or yaml",
+		"drill bogus":          `unknown command "bogus"`,
 	} {
 		if _, errOut, code := runCLI(t, noStdin, strings.Fields(command)...); code != exitUsage || !strings.Contains(errOut, want) {
 			t.Errorf("%s: exit code %d, stderr %q; want %q", command, code, errOut, want)
@@ -182,32 +177,5 @@ func TestDrillReportIsWrittenToAFile(t *testing.T) {
 	}
 	if code != exitOK || out != "" || !strings.Contains(errOut, "(passed) is in "+path) {
 		t.Errorf("exit code %d, stdout %q, stderr %q; want success, with only the verdict and the path on stderr", code, out, errOut)
-	}
-}
-
-// The fake agent accepts the first of these schedules, and refuses the second.
-const schedules = `kind: DrillSchedule
-name: tuesdays
-spec: {days: [tue], at: ["10:00"], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}
----
-kind: DrillSchedule
-name: refused
-spec: {at: ["10:00"], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}
-`
-
-// The file has the schedules "tuesdays", whose spec is on line 3, and "refused". The fake agent accepts the first with a warning, and
-// denies the second.
-func TestScheduleApplyReportsWhatWasWrittenBeforeAFailure(t *testing.T) {
-	socket := serve(t, &fakeAgent{})
-	out, errOut, code := runCLI(t, schedules, "drill", "schedule", "apply", "-f", "-", "--socket", socket)
-	if want := "schedule tuesdays created\n  warning: it could not run\n"; code != exitFailed || out != want ||
-		!strings.Contains(errOut, "schedule refused: expected the role operator") {
-		t.Errorf("exit code %d, %q, stderr %q", code, out, errOut)
-	}
-	// An invalid time of day is reported with its line.
-	invalid := strings.Replace(schedules, "10:00", "25:00", 1)
-	_, errOut, code = runCLI(t, invalid, "drill", "schedule", "apply", "-f", "-", "--socket", socket)
-	if code != exitFailed || !strings.Contains(errOut, "line 3") {
-		t.Errorf("exit code %d, stderr %q", code, errOut)
 	}
 }

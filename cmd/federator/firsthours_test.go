@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/connect"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // write creates a file with the given text.
@@ -27,26 +28,19 @@ func write(t *testing.T, name, text string) string {
 
 // Commands that read a file accept its path as an argument in place of --file. They require exactly one file.
 func TestFileArgumentReplacesFileFlag(t *testing.T) {
-	socket := serve(t, &fakeAgent{})
-	policy := write(t, "policy.yaml", "kind: Policy\nname: shop/checkout\nspec: {regionOrder: [us-west]}\n")
-	schedule := write(t, "schedule.yaml", "kind: DrillSchedule\nname: tuesdays\n"+
-		"spec: {days: [Tue], at: [9:30], kind: evacuate, scope: {region: us-west}, shape: {hold: 1m}}\n")
-	rule := write(t, "rule.yaml", "kind: ExportRule\nname: payments\nspec: {services: [payments/*], clusters: [us-1]}\n")
+	policy := write(t, "policy.yaml", requests.PolicyDocument("shop/checkout", "{regionOrder: [us-west]}"))
 	services := write(t, "services.yaml", "services: []\n")
-	for _, command := range []string{
-		"policy apply " + policy, "policy check " + policy, "drill schedule apply " + schedule, "drill schedule check " + schedule,
-		"export-rule apply --force " + rule, "export-rule check " + rule, "services check " + services,
-	} {
-		if out, errOut, code := runCLI(t, noStdin, append(strings.Fields(command), "--socket", socket)...); code != exitOK || out == "" {
+	for _, command := range []string{"validate " + policy, "services check " + services} {
+		if out, errOut, code := runCLI(t, noStdin, strings.Fields(command)...); code != exitOK || out == "" {
 			t.Errorf("%s: want success and some output, got exit code %d, %s%s", command, code, out, errOut)
 		}
 	}
 	for command, want := range map[string]string{
-		"policy apply":                     "--file is missing",
-		"policy apply a.yaml -f b.yaml":    "expected one file, found b.yaml and a.yaml",
+		"services check":                   "--file is missing",
+		"services check a.yaml -f b.yaml":  "expected one file, found b.yaml and a.yaml",
 		"services convert --from consul":   "--file is missing",
-		"services apply one.yaml two.yaml": "accepts at most 1 arg",
-		"drill schedule check a.yaml -f -": "expected one file",
+		"services check one.yaml two.yaml": "accepts at most 1 arg",
+		"services check a.yaml -f -":       "expected one file",
 	} {
 		if _, errOut, code := runCLI(t, noStdin, strings.Fields(command)...); code != exitUsage || !strings.Contains(errOut, want) {
 			t.Errorf("%s: exit code %d, %q; want %q", command, code, errOut, want)
@@ -64,21 +58,21 @@ func TestVersionFlag(t *testing.T) {
 	}
 }
 
-// A mistyped command or flag gets the similar names, and "show" is a known synonym of "get". If no name is close, as for "put", the
+// A mistyped command or flag gets the similar names, and "lint" is a known synonym of "check". If no name is close, as for "put", the
 // error refers to --help. An unexpected argument is named, with the usage if the command takes its input from a flag.
 func TestMisspelledCommandGetsASuggestion(t *testing.T) {
 	for command, want := range map[string]string{
 		"regon list -o json": `unknown command "regon" for "federator"; did you mean region?`,
-		"policy aply x":      `unknown command "aply" for "federator policy"; did you mean apply?`,
+		"token creat x":      `unknown command "creat" for "federator token"; did you mean create?`,
 		"drill schedule lst": `did you mean list`,
 		"service":            `did you mean services?`,
 		"services lst":       `unknown command "lst" for "federator services"`,
 		"put policies":       `unknown command "put" for "federator"; see federator --help`,
-		"policy show x":      `did you mean get?`,
+		"services lint":      `did you mean check?`,
 		"help regon":         `unknown command "regon" for "federator"; did you mean region?`,
-		"help policy aply":   `unknown command "aply" for "federator policy"; did you mean apply?`,
+		"help token creat":   `unknown command "creat" for "federator token"; did you mean create?`,
 		"regon --help":       `unknown command "regon" for "federator"; did you mean region?`,
-		"policy aply -h":     `unknown command "aply" for "federator policy"; did you mean apply?`,
+		"token creat -h":     `unknown command "creat" for "federator token"; did you mean create?`,
 		"resolve x --form a": `unknown flag: --form; did you mean --from?`,
 		"status --contxt a":  `unknown flag: --contxt; did you mean --context?`,
 		"drill plan us-west": `usage: federator drill plan --evacuate REGION`,
@@ -90,17 +84,10 @@ func TestMisspelledCommandGetsASuggestion(t *testing.T) {
 	}
 }
 
-// "services list" prints the same as "services".
-func TestServicesListCommand(t *testing.T) {
-	socket := serve(t, &fakeAgent{})
-	want, _, _ := runCLI(t, noStdin, "services", "--socket", socket)
-	if out, errOut, code := runCLI(t, noStdin, "services", "list", "--socket", socket); code != exitOK || out != want || out == "" {
-		t.Errorf("exit code %d, %s%s; want %s", code, out, errOut, want)
-	}
-	// "help" also finds a subcommand.
-	if out, errOut, code := runCLI(t, noStdin, "help", "policy", "apply"); code != exitOK ||
-		!strings.Contains(out, "federator policy apply FILE") {
-		t.Errorf("want the help of policy apply, got exit code %d, %s%s", code, out, errOut)
+func TestHelpFindsASubcommand(t *testing.T) {
+	out, errOut, code := runCLI(t, noStdin, "help", "services", "check")
+	if code != exitOK || !strings.Contains(out, "federator services check FILE") {
+		t.Errorf("want the help of services check, got exit code %d, %s%s", code, out, errOut)
 	}
 }
 
@@ -110,8 +97,8 @@ func TestOversizedFileErrorSuggestsAnAlternative(t *testing.T) {
 	if err := os.WriteFile(path, bytes.Repeat([]byte("#"), cli.MaxFile+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	want := "expected at most 4194304 bytes, found more; apply it in parts, without --prune"
-	if _, errOut, code := runCLI(t, noStdin, "services", "apply", path, "--prune", "--socket", socket); code != exitFailed ||
+	want := "the file is larger than 4194304 bytes; split it"
+	if _, errOut, code := runCLI(t, noStdin, "apply", path, "--socket", socket); code != exitFailed ||
 		!strings.Contains(errOut, want) {
 		t.Errorf("exit code %d, %q; want %q", code, errOut, want)
 	}
@@ -138,22 +125,9 @@ func TestNumbersOutOfBoundsAreRefusedClearly(t *testing.T) {
 	}
 }
 
-// The fake agent has the schedule "tuesdays", at 10:00, and no schedule "mondays". "get" prints a file that passes "check", and
-// the JSON of "list" includes the spec in readable form.
-func TestScheduleGet(t *testing.T) {
-	socket := serve(t, &fakeAgent{})
-	out, errOut, code := runCLI(t, noStdin, "drill", "schedule", "get", "tuesdays", "--socket", socket)
-	if code != exitOK {
-		t.Fatal(errOut)
-	}
-	if _, errOut, code := runCLI(t, out, "drill", "schedule", "check", "-"); code != exitOK {
-		t.Errorf("expected get to print a valid schedule file, found %s%s", out, errOut)
-	}
-	if _, errOut, code := runCLI(t, noStdin, "drill", "schedule", "get", "mondays", "--socket", socket); code != exitFailed ||
-		!strings.Contains(errOut, "schedule mondays does not exist") {
-		t.Errorf("got exit code %d and %q, want a failure that names the unknown schedule", code, errOut)
-	}
-	out, _, _ = runCLI(t, noStdin, "drill", "schedule", "list", "-o", "json", "--socket", socket)
+// The fake agent has the schedule "tuesdays", at 10:00. The JSON of "list" includes the spec in readable form.
+func TestScheduleListHasTheSpec(t *testing.T) {
+	out, _, _ := runCLI(t, noStdin, "drill", "schedule", "list", "-o", "json", "--socket", serve(t, &fakeAgent{}))
 	var list struct {
 		Schedules []struct {
 			Spec     []byte

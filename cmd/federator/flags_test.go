@@ -174,8 +174,8 @@ func TestCommandLineIsRefusedOnlyIfInputWouldBeLost(t *testing.T) {
 		args    []string
 		refusal string // a part of the error; empty if the command line is accepted
 	}{
-		{args: []string{"services", "apply", "-f", "a", "-f", "b"}, refusal: "--file can be given only once"},
-		{args: []string{"policy", "apply", "--file", "a", "-fb"}, refusal: "--file can be given only once"},
+		{args: []string{"services", "check", "-f", "a", "-f", "b"}, refusal: "--file can be given only once"},
+		{args: []string{"services", "convert", "--file", "a", "-fb"}, refusal: "--file can be given only once"},
 		{args: []string{"-o", "json", "status", "-o", "yaml"}, refusal: "--output can be given only once"},
 		{args: []string{"mtls", "require", "shop/web", "--allow", "shop/a,"}, refusal: "has an empty entry"},
 		{args: []string{"mtls", "require", "shop/web", "--allow", "shop/a\nshop/b"}, refusal: "has several lines"},

@@ -17,10 +17,10 @@ func TestYAMLHoldsTheSameDataAsJSON(t *testing.T) {
 	for socket, commands := range map[string][]string{
 		agent: {
 			"status", "check", "members", "services", "endpoints shop/checkout", "resolve a/b", "audit", "evacuate", "token list",
-			"policy get default", "export-rule list", "drill list", "drill report", "version", "agent --print-config",
+			"get service shop/checkout", "drill list", "drill report", "version", "agent --print-config",
 		},
-		paging:        {"services", "policy list"},
-		serveStale(t): {"services", "policy list"}, // the lists are empty
+		paging:        {"services"},
+		serveStale(t): {"services"}, // the list is empty
 	} {
 		for _, command := range commands {
 			args := append(strings.Fields(command), "--socket", socket, "-o")

@@ -48,9 +48,6 @@ func TestFileReadersRefuseHugeInputInLittleMemory(t *testing.T) {
 		"services convert --from consul -":     4 << 20,
 		"services convert --from prometheus -": 4 << 20,
 		"services convert --from endpoints -":  4 << 20,
-		"policy apply -" + socket:              1 << 20,
-		"export-rule check -":                  1 << 20,
-		"drill schedule check -":               1 << 20,
 	} {
 		for name, text := range files(size) {
 			var code int

@@ -38,34 +38,6 @@ func (a *pagingAgent) Services(ctx context.Context, r *pb.ServicesRequest) (*pb.
 	return &pb.ServicesResponse{Services: out.GetServices()[at : at+1], NextPage: next}, err
 }
 
-// policyList has two policies from operators and two from clusters, the longer names first.
-func policyList() *pb.ListPoliciesResponse {
-	return &pb.ListPoliciesResponse{
-		Policies: []*pb.PolicyInfo{{Name: "shop/checkout", Spec: []byte("{}")}, {Name: "shop/a"}},
-		ClusterPolicies: []*pb.ClusterPolicyInfo{
-			{Cluster: "west-1", Namespace: "shop", Name: "nearest"},
-			{Cluster: "west-1", Namespace: "shop", Name: "b"},
-		},
-	}
-}
-
-func (a *pagingAgent) ListPolicies(_ context.Context, r *pb.ListPoliciesRequest) (*pb.ListPoliciesResponse, error) {
-	all := policyList()
-	at, next, err := entry(r.GetPage(), len(all.Policies)+len(all.ClusterPolicies))
-	out := &pb.ListPoliciesResponse{NextPage: next}
-	if at < len(all.Policies) {
-		out.Policies = all.Policies[at : at+1]
-	} else {
-		at -= len(all.Policies)
-		out.ClusterPolicies = all.ClusterPolicies[at : at+1]
-	}
-	return out, err
-}
-
-func (f *fakeAgent) ListPolicies(context.Context, *pb.ListPoliciesRequest) (*pb.ListPoliciesResponse, error) {
-	return policyList(), nil
-}
-
 // pager is an output that blocks for a while at the first write, like a pager.
 type pager struct {
 	bytes.Buffer
@@ -94,10 +66,10 @@ func column(text string, line int, word string) int {
 	return strings.Index(strings.Split(text, "\n")[line], word)
 }
 
-// A list prints the same whether the agent returns it one entry per page or, like older agents, all at once.
+// A list prints the same whether the agent returns it one entry per page or all at once.
 func TestPagedListMatchesUnpagedList(t *testing.T) {
 	unpaged, paged := serve(t, &fakeAgent{}), serve(t, &pagingAgent{})
-	for _, args := range [][]string{{"services"}, {"services", "-o", "json"}, {"policy", "list"}, {"policy", "list", "-o", "json"}} {
+	for _, args := range [][]string{{"services"}, {"services", "-o", "json"}} {
 		want, errOut, code := runCLI(t, noStdin, append(args, "--socket", unpaged)...)
 		if code != exitOK {
 			t.Fatalf("%v: exit code %d, %s", args, code, errOut)

@@ -37,14 +37,9 @@ func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
 		}
 		index += manual.Row(section.title, strings.Join(links, ", "))
 	}
-	older := manual.Header("command", "replacement")
-	for _, s := range superseded {
-		older += manual.Row("`"+s.command+"`", "`"+s.replacement+"`")
-	}
 	manual.Generated(t, commandsPage, "index", index, *update)
 	globalFlags := manual.Header("flag", "meaning") + strings.Join(flagRows(root.PersistentFlags()), "")
 	manual.Generated(t, commandsPage, "global flags", globalFlags, *update)
-	manual.Generated(t, commandsPage, "older commands", older, *update)
 	manual.Generated(t, commandsPage, "commands", reference.String(), *update)
 }
 
@@ -147,22 +142,6 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 	for _, line := range lines {
 		if len(line) > 80 {
 			t.Errorf("a line has more than 80 columns: %s", line)
-		}
-	}
-}
-
-func TestSupersededCommandIsHiddenAndNamesItsReplacement(t *testing.T) {
-	for _, s := range superseded {
-		words := strings.Fields(s.command)
-		cmd, _, _ := lookupTree().Find(words)
-		if cmd.CommandPath() != "federator "+s.command || (!cmd.Hidden && !cmd.Parent().Hidden) {
-			t.Errorf("expected the hidden command %s, found %s", s.command, cmd.CommandPath())
-		}
-		if help, _, _ := runCLI(t, noStdin, append(words, "--help")...); !strings.Contains(help, "federator "+s.replacement) {
-			t.Errorf("the help of %s does not name its replacement:\n%s", s.command, help)
-		}
-		if err := (suggestion{args: strings.Fields(s.replacement)}).parse(); err != nil {
-			t.Errorf("the replacement of %s: %v", s.command, err)
 		}
 	}
 }

@@ -37,9 +37,8 @@ func commandsAndFlags(c *cobra.Command, path string) []string {
 		}
 	})
 	for _, sub := range c.Commands() {
-		// Hidden commands may change, with two exceptions: superseded commands, and dial-stdio, which an older CLI runs
-		// inside the pods of a newer release.
-		if sub.Hidden && sub.Annotations[supersededBy] == "" && sub.Name() != "dial-stdio" {
+		// Hidden commands may change, except dial-stdio, which an older CLI runs inside the pods of a newer release.
+		if sub.Hidden && sub.Name() != "dial-stdio" {
 			continue
 		}
 		for _, name := range slices.Concat([]string{sub.Name()}, sub.Aliases) {

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/test/support/requests"
 )
 
 // The output of "helm template" has kinds that federator does not know, omits namespaces, and writes large integers as 1e+06.
@@ -37,7 +39,7 @@ func TestGetShowsServices(t *testing.T) {
 	for get, same := range map[string]string{
 		"get services":                 "services",
 		"get svc -n shop -o json":      "services -n shop -o json",
-		"get service checkout -n shop": "services get shop/checkout",
+		"get service checkout -n shop": "get service shop/checkout",
 	} {
 		want, _, _ := runCLI(t, noStdin, strings.Fields(same+socket)...)
 		if out, errOut, code := runCLI(t, noStdin, strings.Fields(get+socket)...); code != exitOK || out != want {
@@ -46,12 +48,9 @@ func TestGetShowsServices(t *testing.T) {
 	}
 }
 
-// The commands for a single kind, such as "policy check", warn of a field that is set to an empty list.
-func TestKindCommandsWarnOfEmptyFields(t *testing.T) {
-	const policy = "kind: Policy\nname: shop/checkout\nspec: {failoverRegions: []}\n"
-	for _, command := range []string{"policy check -", "policy apply - --socket " + serve(t, &fakeAgent{})} {
-		if out, errOut, _ := runCLI(t, policy, strings.Fields(command)...); !strings.Contains(out+errOut, "spec.failoverRegions is empty") {
-			t.Errorf("%s: expected a warning, found:\n%s%s", command, out, errOut)
-		}
+func TestValidateWarnsOfEmptyFields(t *testing.T) {
+	_, errOut, _ := runCLI(t, requests.PolicyDocument("shop/checkout", "{failoverRegions: []}"), "validate", "-")
+	if !strings.Contains(errOut, "spec.failoverRegions is empty") {
+		t.Errorf("expected a warning, found:\n%s", errOut)
 	}
 }

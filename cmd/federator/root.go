@@ -104,7 +104,6 @@ func (a *app) root() *cobra.Command {
 	acceptServiceNames(root)
 	a.completeNames(root)
 	addAliases(root)
-	hideSuperseded(root)
 	a.setUpHelp(root)
 	return root
 }

@@ -12,7 +12,7 @@ import (
 
 // serviceCommands are the commands whose first argument is a service.
 var serviceCommands = []string{
-	"endpoints", "resolve", "top", "tap", "services get", "services delete", "mtls require", "mtls delete",
+	"endpoints", "resolve", "top", "tap", "mtls require", "mtls delete",
 	"rollout plan", "rollout start", "rollout list",
 }
 
@@ -52,7 +52,7 @@ func acceptServiceNames(root *cobra.Command) {
 			return nil
 		})
 	}
-	for _, path := range []string{"get", "services", "services list", "top"} {
+	for _, path := range []string{"get", "services", "top"} {
 		cmd, _, _ := root.Find(strings.Fields(path))
 		cmd.Flags().BoolP("all-namespaces", "A", false, "show all namespaces, which is the default")
 	}
@@ -60,7 +60,7 @@ func acceptServiceNames(root *cobra.Command) {
 
 // applyServiceFlags rewrites the names in [serviceFlags], and lets --all-namespaces override --namespace as it does in kubectl.
 func applyServiceFlags(flags *pflag.FlagSet) error {
-	if all, _ := flags.GetBool("all-namespaces"); all {
+	if all, _ := flags.GetBool("all-namespaces"); all && flags.Changed("namespace") {
 		if err := flags.Set("namespace", ""); err != nil {
 			return err
 		}

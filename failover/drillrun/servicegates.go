@@ -26,15 +26,6 @@ const (
 	maxOpen = 24 * time.Hour
 )
 
-// CreateGate creates a gate, or replaces its list of operators. The gate is closed afterwards.
-func (s *Service) CreateGate(ctx context.Context, r *pb.CreateGateRequest) (*pb.GateInfo, error) {
-	gate := catalog.Gate{Operators: slices.Compact(slices.Sorted(slices.Values(r.GetOperators())))}
-	if err := catalog.ValidateGate(r.GetName(), gate); err != nil {
-		return nil, apierror.Invalid("%v", err)
-	}
-	return s.writeGate(ctx, r.GetName(), gate)
-}
-
 // OpenGate opens a gate for a limited time. The caller must be one of its operators.
 func (s *Service) OpenGate(ctx context.Context, r *pb.OpenGateRequest) (*pb.GateInfo, error) {
 	gate, err := s.gate(r.GetName())
@@ -78,17 +69,6 @@ func (s *Service) CloseGate(ctx context.Context, r *pb.CloseGateRequest) (*pb.Ga
 	gate.OpenUntil = time.Time{}
 	gate.OpenedBy = ""
 	return s.writeGate(ctx, r.GetName(), gate)
-}
-
-// DeleteGate deletes a gate; drills of services whose policy names it cannot run.
-func (s *Service) DeleteGate(ctx context.Context, r *pb.DeleteGateRequest) (*pb.DeleteGateResponse, error) {
-	if _, err := s.gate(r.GetName()); err != nil {
-		return nil, err
-	}
-	if _, err := s.Write(ctx, catalog.ObjectKey{Kind: catalog.KindGate, Name: r.GetName()}, nil); err != nil {
-		return nil, err
-	}
-	return &pb.DeleteGateResponse{}, nil
 }
 
 // ListGates lists the gates, including those that a policy requires and that do not exist.

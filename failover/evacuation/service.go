@@ -3,6 +3,7 @@ package evacuation
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -33,7 +34,7 @@ const (
 type Service struct {
 	evacuationpb.UnimplementedEvacuationsServer
 	*objectapi.Store
-	// World returns what a plan is made of, and Load has the load reports. The calls of the Operator service need neither.
+	// World returns what a plan is made of, and Load has the load reports.
 	World func(ctx context.Context, region string) drill.World
 	Load  *loadreport.Store
 }
@@ -88,6 +89,26 @@ func (s *Service) Start(ctx context.Context, r *evacuationpb.StartRequest) (*pb.
 		started.Share = current.Share
 	}
 	return describeScoped(s.facts(), started), nil
+}
+
+// startRegion stores the evacuation of a whole region, which has a kind of its own.
+func (s *Service) startRegion(ctx context.Context, wanted catalog.ScopedEvacuation) (*pb.EvacuationInfo, error) {
+	e := catalog.Evacuation{
+		Region:   wanted.Scope.Region,
+		Started:  wanted.Started,
+		Duration: wanted.Shape.Hold,
+		Reason:   wanted.Reason,
+		Forced:   wanted.Forced,
+	}
+	o, err := s.replace(ctx, wanted.Scope, catalog.KindEvacuation, e)
+	if err != nil {
+		return nil, err
+	}
+	facts := s.facts()
+	facts.Conditions = new(*facts.Conditions) // the catalog may not have the evacuation yet
+	facts.Conditions.Evacuations = maps.Clone(facts.Conditions.Evacuations)
+	facts.Conditions.Evacuations[e.Region] = e
+	return describeRegion(facts, e, o), nil
 }
 
 func isWholeRegionAtOnce(e catalog.ScopedEvacuation) bool {

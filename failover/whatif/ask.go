@@ -1,5 +1,14 @@
 package whatif
 
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	"github.com/federator/federator/internal/api/whatifpb"
+)
+
 // Ask requests an analysis from a replica. The command line and the web page both use it, so that they show the same verdicts.
 func Ask(ctx context.Context, conn grpc.ClientConnInterface, r *whatifpb.AnalyzeRequest) (*whatifpb.Analysis, error) {
 	analysis, err := whatifpb.NewWhatIfClient(conn).Analyze(ctx, r)

@@ -1,6 +1,17 @@
 package whatif
 
-import "github.com/google/go-cmp/cmp"
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/internal/api/whatifpb"
+	"github.com/federator/federator/test/support/must"
+)
 
 // answering is a connection to a replica that always gives the same analysis.
 type answering struct {

@@ -3,13 +3,11 @@ package whatif
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"

@@ -233,24 +233,37 @@ func ListConverted(convert func(*catalog.Object) any) func(*Store, *kinds.Kind, 
 	}
 }
 
+// all lists every stored object of the batch's kind.
+func (b changeBatch) all(s *Store) []Listed { return b.handler.List(s, b.kind, s.stored(s.All())) }
+
 // current returns as much of the state as the batch is compared with. For most kinds, that does not grow with the
 // number of other objects.
 func (b changeBatch) current(s *Store) (out Stored) {
+	if b.kind.PerCluster {
+		return Stored{Sets: b.currentSets(s)}
+	}
 	if !b.handler.byKey {
 		return s.stored(s.All())
 	}
 	for _, c := range b.changes {
-		best := s.Catalog.Object(c.Key())
-		s.Raft.Read(func(st *state.State) {
-			if own := st.Object(c.Key()); own != nil && (best == nil || own.Version.Compare(best.Version) > 0) {
-				best = own
-			}
-		})
-		if best != nil {
+		if best := s.winner(c.Key()); best != nil {
 			out.Objects = append(out.Objects, best)
 		}
 	}
 	return out
+}
+
+// currentSets returns the stored endpoint sets that the batch names.
+func (b changeBatch) currentSets(s *Store) (sets []*catalog.EndpointSet) {
+	s.Raft.Read(func(st *state.State) {
+		for _, c := range b.changes {
+			name, _ := catalog.ParseServiceName(c.Name) // no set has an invalid name
+			if set := st.Set(catalog.SetKey{Cluster: c.Cluster, Service: name}); set != nil {
+				sets = append(sets, set)
+			}
+		}
+	})
+	return sets
 }
 
 func indexObjects(all []Listed) map[ID]Listed {

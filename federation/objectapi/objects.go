@@ -69,15 +69,6 @@ func (s *Store) AllAs(ctx context.Context, consistent bool) ([]*catalog.Object, 
 	return agreed, nil
 }
 
-// Settle waits until this replica's Raft state has every acknowledged write of an object, and the
-// newest version that it has received from another region.
-func (s *Store) Settle(ctx context.Context, key catalog.ObjectKey) error {
-	if err := s.Proposer.CatchUp(ctx); err != nil {
-		return apierror.Refused(err)
-	}
-	return s.Adopt(ctx, key)
-}
-
 // Get returns an object that is not deleted, or an error that suggests existing names.
 func (s *Store) Get(kind catalog.ObjectKind, name string) (*catalog.Object, error) {
 	return Find(s.All(), kind, name)
@@ -171,18 +162,27 @@ func MetaOf(o *catalog.Object) *pb.ObjectMeta {
 	}
 }
 
-// ActionOf returns whether writing a spec of the type T creates an object, changes it or leaves it unchanged, and the
-// object if it exists.
-func ActionOf[T any](s *Store, key catalog.ObjectKey, next T) (action string, old *catalog.Object) {
-	old, err := s.Get(key.Kind, key.Name)
-	if err != nil {
-		return "created", nil
-	}
+// WriteIfChanged writes a spec, unless the stored one means the same. An earlier release may have encoded that differently.
+func WriteIfChanged[T any](ctx context.Context, s *Store, key catalog.ObjectKey, next T) error {
 	var was T
-	if json.Unmarshal(old.Spec, &was) != nil || !bytes.Equal(EncodeSpec(was), EncodeSpec(next)) {
-		return "changed", old
+	if old := s.winner(key); old != nil && !old.Deleted && json.Unmarshal(old.Spec, &was) == nil {
+		if bytes.Equal(EncodeSpec(was), EncodeSpec(next)) {
+			return nil
+		}
 	}
-	return "unchanged", old
+	_, err := s.Write(ctx, key, next)
+	return err
+}
+
+// winner returns the version of one object that [Store.All] has, or nil.
+func (s *Store) winner(key catalog.ObjectKey) *catalog.Object {
+	best := s.Catalog.Object(key)
+	s.Raft.Read(func(st *state.State) {
+		if own := st.Object(key); own != nil && (best == nil || own.Version.Compare(best.Version) > 0) {
+			best = own
+		}
+	})
+	return best
 }
 
 // StrictJSON reads one JSON value without unknown fields.

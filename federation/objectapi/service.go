@@ -53,49 +53,41 @@ func reworded(err error, format string, args ...any) error {
 
 // Apply implements [kindspb.ObjectsServer].
 func (o *Service) Apply(ctx context.Context, r *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error) {
-	batches, err := o.accept(ctx, r, true)
+	applied, err := o.accept(ctx, r, true)
 	if err != nil {
 		return nil, err
 	}
-	recorder := newWriteRecorder(o.Store())
-	for i := range batches {
-		if err := o.planApply(ctx, &batches[i], r, recorder, anyWrites(batches[:i])); err != nil {
-			return nil, err
-		}
-	}
-	preview, err := o.review(ctx, batches, r)
-	if err != nil {
-		return nil, err
-	}
-	if err := o.commit(ctx, batches, r); err != nil {
-		return nil, err
-	}
-	outcome := Outcome{Store: o.Store(), Changes: changesOf(batches), DryRun: r.GetDryRun(), recorder: recorder}
-	for _, f := range o.Features {
-		if f.Applied != nil {
-			f.Applied(ctx, outcome)
-		}
-	}
-	o.Store().warnOfClusterCopies(outcome.Changes)
-	return reportOf(batches, preview, r.GetDryRun()), nil
+	return o.change(ctx, r, applied, nil)
 }
 
 // Delete implements [kindspb.ObjectsServer].
 func (o *Service) Delete(ctx context.Context, r *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error) {
-	batches, err := o.accept(ctx, r, false)
+	deleted, err := o.accept(ctx, r, false)
 	if err != nil {
 		return nil, err
 	}
-	slices.Reverse(batches)
+	return o.change(ctx, r, nil, deleted)
+}
+
+// change applies some objects and then deletes others, as one change. Both lists are in the order of the registry.
+func (o *Service) change(
+	ctx context.Context, r *kindspb.ChangeRequest, applied, deleted []changeBatch,
+) (*kindspb.ChangeResponse, error) {
+	slices.Reverse(deleted)
+	batches := slices.Concat(applied, deleted)
 	recorder := newWriteRecorder(o.Store())
 	for i := range batches {
-		if err := o.planDelete(ctx, &batches[i], r, recorder, anyWrites(batches[:i])); err != nil {
+		plan := o.planApply
+		if i >= len(applied) {
+			plan = o.planDelete
+		}
+		if err := plan(ctx, &batches[i], r, recorder, anyWrites(batches[:i])); err != nil {
 			return nil, err
 		}
 	}
 	for _, f := range o.Features {
-		if f.Deleting != nil {
-			f.Deleting(changesOf(batches))
+		if f.Deleting != nil && len(deleted) > 0 {
+			f.Deleting(changesOf(batches[len(applied):]))
 		}
 	}
 	preview, err := o.review(ctx, batches, r)
@@ -104,6 +96,12 @@ func (o *Service) Delete(ctx context.Context, r *kindspb.ChangeRequest) (*kindsp
 	}
 	if err := o.commit(ctx, batches, r); err != nil {
 		return nil, err
+	}
+	outcome := Outcome{Store: o.Store(), Changes: changesOf(applied), DryRun: r.GetDryRun(), recorder: recorder}
+	for _, f := range o.Features {
+		if f.Applied != nil && len(applied) > 0 {
+			f.Applied(ctx, outcome)
+		}
 	}
 	o.Store().warnOfClusterCopies(changesOf(batches))
 	return reportOf(batches, preview, r.GetDryRun()), nil
@@ -267,8 +265,7 @@ func (o *Service) planApply(
 func (o *Service) planDelete(
 	ctx context.Context, b *changeBatch, r *kindspb.ChangeRequest, recorded *writeRecorder, afterWrites bool,
 ) error {
-	all := b.handler.List(o.Store(), b.kind, o.Store().stored(o.Store().All()))
-	current := indexObjects(all)
+	current := indexObjects(b.handler.List(o.Store(), b.kind, b.current(o.Store())))
 	var existing []*Change
 	for _, c := range b.changes {
 		if old, exists := current[c.id()]; exists {
@@ -276,7 +273,7 @@ func (o *Service) planDelete(
 			c.before = old.Spec
 			existing = append(existing, c)
 		} else if !r.GetIgnoreNotFound() {
-			return cmp.Or(o.Store().onlyInClusters(c), objectNotFound(b.kind, c.id(), all))
+			return cmp.Or(o.Store().onlyInClusters(c), objectNotFound(b.kind, c.id(), b.all(o.Store())))
 		}
 	}
 	b.changes = existing

@@ -49,8 +49,8 @@ func (services) Version(ctx context.Context, _ *pb.VersionRequest) (*pb.VersionR
 	return &pb.VersionResponse{Version: rpc.Actor(ctx), Platform: rpc.Origin(ctx)}, nil
 }
 
-func (services) Evacuate(context.Context, *pb.EvacuateRequest) (*pb.EvacuationInfo, error) {
-	return &pb.EvacuationInfo{}, nil
+func (services) StartDrill(context.Context, *pb.StartDrillRequest) (*pb.DrillInfo, error) {
+	return &pb.DrillInfo{}, nil
 }
 
 func (services) CreateToken(context.Context, *pb.CreateTokenRequest) (*pb.CreateTokenResponse, error) {
@@ -209,8 +209,8 @@ func TestAuthorization(t *testing.T) {
 			_, err := pb.NewOperatorClient(c).Version(ctx, &pb.VersionRequest{})
 			return err
 		},
-		"Evacuate": func(ctx context.Context, c *grpc.ClientConn) error {
-			_, err := pb.NewOperatorClient(c).Evacuate(ctx, &pb.EvacuateRequest{})
+		"StartDrill": func(ctx context.Context, c *grpc.ClientConn) error {
+			_, err := pb.NewOperatorClient(c).StartDrill(ctx, &pb.StartDrillRequest{})
 			return err
 		},
 		"CreateToken": func(ctx context.Context, c *grpc.ClientConn) error {
@@ -223,7 +223,7 @@ func TestAuthorization(t *testing.T) {
 		"Propose":      {"sibling"},
 		"GetDirectory": {"sibling", "replica"},
 		"Version":      {"viewer", "operator", "admin", "local"},
-		"Evacuate":     {"operator", "admin", "local"},
+		"StartDrill":   {"operator", "admin", "local"},
 		"CreateToken":  {"admin", "local"},
 	}
 	for method, call := range methods {

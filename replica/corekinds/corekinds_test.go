@@ -7,27 +7,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/locality"
-	"github.com/federator/federator/peering/rpc"
-	"github.com/federator/federator/replica/policycheck"
 )
-
-func FuzzParsePolicy(f *testing.F) {
-	for _, seed := range []string{`{}`, `{"regionOrder":["a"]}`, `{"ramp":"1s"}`, `{"x":1}`, `{} {}`, `{"weights":{"a/b":1}}`, `{"safety":{"minRegions":2,"minEndpointsPercent":50,"gates":["a"]}}`} {
-		f.Add("default", []byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, name string, spec []byte) {
-		p, err := parsePolicy(name, spec)
-		if err == nil {
-			if errs := locality.ValidatePolicy(name, p); len(errs) > 0 {
-				t.Errorf("took an invalid policy: %v", errs)
-			}
-			_ = policycheck.UnknownRegions(p, []string{"a"})
-		} else if rpc.Reason(err) != "INVALID" {
-			t.Errorf("expected INVALID, found %v", err)
-		}
-	})
-}
 
 func TestLargeDocumentsAreWrittenInSeveralWholeCommands(t *testing.T) {
 	var sets []catalog.EndpointSet

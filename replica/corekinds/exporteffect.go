@@ -3,12 +3,10 @@ package corekinds
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
 )
 
@@ -40,17 +38,10 @@ const maxListedExports = 20
 
 type exportRules map[string]catalog.ExportRule
 
-func (r exportRules) with(name string, rule catalog.ExportRule) exportRules {
-	out := maps.Clone(r)
-	out[name] = rule
-	return out
-}
-
-// exportEffect lists the exports that a change of the rules refuses (taken), allows again (given), or
-// covers and keeps allowing (kept).
+// exportEffect lists the exports that a change of the rules refuses (taken), and those that it allows again (given).
 type exportEffect struct {
-	taken, given, kept []export
-	before, after      *catalog.ExportRules
+	taken, given  []export
+	before, after *catalog.ExportRules
 }
 
 // effectOn compares the effect of two sets of rules on the exports.
@@ -62,8 +53,6 @@ func effectOn(exports []export, before, after exportRules) exportEffect {
 		switch {
 		case was && will.Refused():
 			e.taken = append(e.taken, x)
-		case was && len(will.Naming) > 0:
-			e.kept = append(e.kept, x)
 		case !was && !will.Refused():
 			e.given = append(e.given, x)
 		}
@@ -71,56 +60,13 @@ func effectOn(exports []export, before, after exportRules) exportEffect {
 	return e
 }
 
-// safeWriteOrder orders the rules of next so that writing them one by one never refuses an export in kept.
-// If there is no such order, it returns the remaining rules in any order, and an export that would be
-// refused temporarily.
-func safeWriteOrder(kept []export, before, next exportRules) (order []string, interrupted *export) {
-	now := before
-	left := slices.Sorted(maps.Keys(next))
-	// Write rules that allow clusters before rules that only refuse.
-	slices.SortStableFunc(left, func(a, b string) int { return min(len(next[b].Clusters), 1) - min(len(next[a].Clusters), 1) })
-	for len(left) > 0 {
-		var stuck []string
-		for _, name := range left {
-			then := now.with(name, next[name])
-			if x := firstRefused(kept, then); x != nil {
-				interrupted = x
-				stuck = append(stuck, name)
-				continue
-			}
-			now = then
-			order = append(order, name)
-		}
-		if len(stuck) == len(left) {
-			return append(order, stuck...), interrupted
-		}
-		left = stuck
+// warnings has a sentence for each export that the change affects.
+func (e exportEffect) warnings() (out []string) {
+	for _, x := range e.taken {
+		out = append(out, fmt.Sprintf("cluster %s may no longer export %s", x.Cluster, x.Service))
 	}
-	return order, nil
-}
-
-func firstRefused(exports []export, rules exportRules) *export {
-	compiled := catalog.NewExportRules(rules)
-	for _, x := range exports {
-		if compiled.Verdict(x.region, x.Cluster, x.Service).Refused() {
-			return &x
-		}
-	}
-	return nil
-}
-
-// refusedExports converts exports for the operator API, with the rules that cover each.
-func (s ExportRules) refusedExports(exports []export, rules *catalog.ExportRules) []*pb.RefusedExport {
-	var out []*pb.RefusedExport
-	for _, x := range exports {
-		r := &pb.RefusedExport{
-			Service: x.Service.String(), Cluster: x.Cluster, Region: x.region,
-			Rules: rules.Verdict(x.region, x.Cluster, x.Service).Naming,
-		}
-		if set := s.Catalog.Set(x.region, x.SetKey); set != nil {
-			r.Endpoints = uint32(len(set.Endpoints))
-		}
-		out = append(out, r)
+	for _, x := range e.given {
+		out = append(out, fmt.Sprintf("cluster %s may export %s again", x.Cluster, x.Service))
 	}
 	return out
 }

@@ -19,7 +19,7 @@ const firstLookupTimeout = 2 * time.Second
 // addHostAddresses gives the host names in desired the addresses that they already have. It resolves new names at
 // once, so that a name replaces an address in one step, and returns a warning for each that fails. Another cluster
 // may see other answers, so its names are left to its health owner.
-func (s Services) addHostAddresses(ctx context.Context, cluster string, previous, desired []catalog.EndpointSet) (warnings []string) {
+func (s staticServices) addHostAddresses(ctx context.Context, cluster string, previous, desired []catalog.EndpointSet) (warnings []string) {
 	stored := map[catalog.ServiceName]*catalog.EndpointSet{}
 	for i := range previous {
 		stored[previous[i].Service] = &previous[i]

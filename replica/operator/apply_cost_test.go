@@ -7,20 +7,22 @@ import (
 	"testing"
 
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // Applying one service must not copy the cluster's other services. The test compares allocations, which are steadier than time.
 func TestApplyCostIsIndependentOfOtherServices(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
+	request := requests.Services(checkoutDocument)
+	request.DryRun = true
 	allocated := func() uint64 {
 		least := uint64(math.MaxUint64) // other goroutines can only add to a sample
 		for range 20 {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			_, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(checkoutDocument), DryRun: true})
+			_, err := f.applyOne(request)
 			runtime.ReadMemStats(&after)
 			must.OK(f.t, err)
 			least = min(least, after.TotalAlloc-before.TotalAlloc)

@@ -226,8 +226,8 @@ func (s *Server) callers() provenance.Callers {
 	return provenance.Callers{Replica: s.Self.Name, Tracker: s.Provenance}
 }
 
-// store returns the region's state, for changes in the caller's name.
-func (s *Server) store() *objectapi.Store {
+// Store returns the region's state, for changes in the caller's name.
+func (s *Server) Store() *objectapi.Store {
 	return &objectapi.Store{
 		Self:        s.Self,
 		TrustDomain: s.TrustDomain,

@@ -11,7 +11,7 @@ import (
 
 func (s *Server) credentials() *credentials.Service {
 	return &credentials.Service{
-		Store:      s.store(),
+		Store:      s.Store(),
 		Provenance: s.Provenance,
 		Trust:      s.Trust,
 		Rotations:  s.Rotations,

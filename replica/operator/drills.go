@@ -5,12 +5,11 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drillrun"
-	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/internal/api/pb"
 )
 
 func (s *Server) drills() *drillrun.Service {
-	return &drillrun.Service{Store: s.store(), Random: s.Random, MeasuredTraffic: s.MeasuredTraffic, CallGraph: s.CallGraph, Polls: s.Polls}
+	return &drillrun.Service{Store: s.Store(), Random: s.Random, MeasuredTraffic: s.MeasuredTraffic, CallGraph: s.CallGraph, Polls: s.Polls}
 }
 
 // PlanDrill says where traffic would go during a drill, and what would break.
@@ -48,28 +47,6 @@ func (s *Server) ReportDrill(ctx context.Context, r *pb.ReportDrillRequest) (*pb
 	return s.drills().ReportDrill(ctx, r)
 }
 
-func (s *Server) evacuations() *evacuation.Service { return &evacuation.Service{Store: s.store()} }
-
-// ListEvacuations lists the active evacuations of whole regions.
-func (s *Server) ListEvacuations(ctx context.Context, r *pb.ListEvacuationsRequest) (*pb.ListEvacuationsResponse, error) {
-	return s.evacuations().ListEvacuations(ctx, r)
-}
-
-// Evacuate moves all traffic away from a region.
-func (s *Server) Evacuate(ctx context.Context, r *pb.EvacuateRequest) (*pb.EvacuationInfo, error) {
-	return s.evacuations().Evacuate(ctx, r)
-}
-
-// StopEvacuation ends the evacuation of a region.
-func (s *Server) StopEvacuation(ctx context.Context, r *pb.StopEvacuationRequest) (*pb.StopEvacuationResponse, error) {
-	return s.evacuations().StopEvacuation(ctx, r)
-}
-
-// CreateGate creates a closed gate, or replaces its operators and closes it. A policy can require an open gate for drills.
-func (s *Server) CreateGate(ctx context.Context, r *pb.CreateGateRequest) (*pb.GateInfo, error) {
-	return s.drills().CreateGate(ctx, r)
-}
-
 // OpenGate opens a gate for a limited time. The caller must be one of its operators.
 func (s *Server) OpenGate(ctx context.Context, r *pb.OpenGateRequest) (*pb.GateInfo, error) {
 	return s.drills().OpenGate(ctx, r)
@@ -80,29 +57,14 @@ func (s *Server) CloseGate(ctx context.Context, r *pb.CloseGateRequest) (*pb.Gat
 	return s.drills().CloseGate(ctx, r)
 }
 
-// DeleteGate deletes a gate; drills of services whose policy names it cannot run.
-func (s *Server) DeleteGate(ctx context.Context, r *pb.DeleteGateRequest) (*pb.DeleteGateResponse, error) {
-	return s.drills().DeleteGate(ctx, r)
-}
-
 // ListGates lists the gates, including those that a policy requires and that do not exist.
 func (s *Server) ListGates(ctx context.Context, r *pb.ListGatesRequest) (*pb.ListGatesResponse, error) {
 	return s.drills().ListGates(ctx, r)
 }
 
-// ApplySchedule writes a schedule, unless it is unchanged.
-func (s *Server) ApplySchedule(ctx context.Context, r *pb.ApplyScheduleRequest) (*pb.ApplyScheduleResponse, error) {
-	return s.drills().ApplySchedule(ctx, r)
-}
-
 // ListSchedules lists schedules, when each is due and how its last drill went.
 func (s *Server) ListSchedules(ctx context.Context, r *pb.ListSchedulesRequest) (*pb.ListSchedulesResponse, error) {
 	return s.drills().ListSchedules(ctx, r)
-}
-
-// DeleteSchedule deletes a schedule. A drill that it started keeps running.
-func (s *Server) DeleteSchedule(ctx context.Context, r *pb.DeleteScheduleRequest) (*pb.DeleteScheduleResponse, error) {
-	return s.drills().DeleteSchedule(ctx, r)
 }
 
 // RunSchedule starts a schedule's drill now, ignoring its times.

@@ -16,9 +16,12 @@ import (
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // newDrillFixture returns a fixture whose region supports drills. Both that region and eu-central serve shop/checkout.
@@ -154,7 +157,7 @@ func TestDrillLifecycle(t *testing.T) {
 // shop/checkout runs in two regions and the policy requires two, so a drill that evacuates one of them must be forced.
 func TestStartDrillRequiresForceIfUnsafe(t *testing.T) {
 	f := newDrillFixture(t)
-	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"safety":{"minRegions":2}}`)})
+	_, err := f.applyPolicy("default", `{"safety":{"minRegions":2}}`)
 	must.OK(f.t, err)
 	_, err = f.startDrill(evacuating("us-west"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
@@ -230,12 +233,13 @@ func TestOpenGateRequiresListedOperator(t *testing.T) {
 	f := newDrillFixture(t)
 
 	// A gate needs at least one operator.
-	_, err := f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "payments"})
+	_, err := f.applyOne(requests.Object(kinds.KindDrillGate, "payments", `{}`))
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
-	made, err := f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "payments", Operators: []string{"bo", "ada", "bo"}})
+	_, err = f.applyOne(requests.Object(kinds.KindDrillGate, "payments", `{"operators":["bo","ada"]}`))
 	must.OK(f.t, err)
+	made := must.Get(f.server.ListGates(f.localContext(), nil)).GetGates()[0]
 	if made.GetOpen() || !slices.Equal(made.GetOperators(), []string{"ada", "bo"}) {
-		t.Errorf("expected a closed gate with sorted, distinct operators, found %v", made)
+		t.Errorf("expected a closed gate with sorted operators, found %v", made)
 	}
 
 	// The local socket, an unlisted operator, another trust domain and another spelling are all refused.
@@ -272,10 +276,7 @@ func TestOpenGateRequiresListedOperator(t *testing.T) {
 // until an operator has opened it.
 func TestGateBlocksDrillUntilOpen(t *testing.T) {
 	f := newDrillFixture(t)
-	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{
-		Name: "shop/checkout",
-		Spec: []byte(`{"safety":{"gates":["payments"]}}`),
-	})
+	_, err := f.applyPolicy("shop/checkout", `{"safety":{"gates":["payments"]}}`)
 	must.OK(f.t, err)
 	list, err := f.server.ListGates(f.localContext(), nil)
 	must.OK(f.t, err)
@@ -287,7 +288,7 @@ func TestGateBlocksDrillUntilOpen(t *testing.T) {
 	}
 
 	// A new gate is closed, until its operator opens it.
-	_, err = f.server.CreateGate(f.localContext(), &pb.CreateGateRequest{Name: "payments", Operators: []string{"ada"}})
+	_, err = f.applyOne(requests.Object(kinds.KindDrillGate, "payments", `{"operators":["ada"]}`))
 	must.OK(f.t, err)
 	_, err = f.startDrill(evacuating("us-west"))
 	expectRefusal(t, err, codes.FailedPrecondition, "UNSAFE")
@@ -297,9 +298,9 @@ func TestGateBlocksDrillUntilOpen(t *testing.T) {
 	must.OK(f.t, err)
 
 	// The gate can be deleted, but only once.
-	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "payments"})
+	err = f.deleteObject(kinds.KindDrillGate, "payments")
 	must.OK(f.t, err)
-	_, err = f.server.DeleteGate(f.localContext(), &pb.DeleteGateRequest{Name: "payments"})
+	err = f.deleteObject(kinds.KindDrillGate, "payments")
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
@@ -322,11 +323,11 @@ func TestScheduleLifecycle(t *testing.T) {
 		Scope: catalog.Scope{Region: "us-west"},
 		Shape: catalog.Shape{Hold: catalog.Duration(time.Minute)},
 	}
-	apply := func() *pb.ApplyScheduleResponse {
+	apply := func() *kindspb.Change {
 		t.Helper()
 		spec, err := json.Marshal(schedule)
 		must.OK(f.t, err)
-		r, err := f.server.ApplySchedule(f.localContext(), &pb.ApplyScheduleRequest{Name: "nightly", Spec: spec})
+		r, err := f.applyOne(requests.Object(kinds.KindDrillSchedule, "nightly", string(spec)))
 		must.OK(f.t, err)
 		return r
 	}
@@ -336,8 +337,9 @@ func TestScheduleLifecycle(t *testing.T) {
 	if created.GetAction() != "created" || len(created.GetWarnings()) > 0 {
 		t.Errorf("expected a creation without warnings, found %v", created)
 	}
-	if s := created.GetSchedule(); s.GetRegion() != "us-west" || s.GetNext() == nil {
-		t.Errorf("expected a schedule of us-west with a next run, found %v", s)
+	listed := must.Get(f.server.ListSchedules(f.localContext(), nil)).GetSchedules()[0]
+	if listed.GetRegion() != "us-west" || listed.GetNext() == nil {
+		t.Errorf("expected a schedule of us-west with a next run, found %v", listed)
 	}
 	schedule.Region = "us-west" // what the agent filled in
 	if r := apply(); r.GetAction() != "unchanged" {
@@ -373,7 +375,7 @@ func TestScheduleLifecycle(t *testing.T) {
 	}
 
 	// Delete the schedule.
-	_, err = f.server.DeleteSchedule(f.localContext(), &pb.DeleteScheduleRequest{Name: "nightly"})
+	err = f.deleteObject(kinds.KindDrillSchedule, "nightly")
 	must.OK(f.t, err)
 	list, err := f.server.ListSchedules(f.localContext(), nil)
 	must.OK(f.t, err)

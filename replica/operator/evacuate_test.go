@@ -5,9 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -16,13 +15,13 @@ func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
 	const policy = `{"safety":{"minRegions":2,"minEndpointsPercent":40,"gates":["freeze"]}}`
-	applied, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(policy)})
+	applied, err := f.applyPolicy("shop/checkout", policy)
 	must.OK(f.t, err)
 	if len(applied.GetWarnings()) != 2 || !strings.Contains(applied.GetWarnings()[0], "no region can be evacuated") ||
 		!strings.Contains(applied.GetWarnings()[1], "gate freeze does not exist") {
 		t.Errorf("expected warnings about minRegions and the missing gate, found %v", applied.GetWarnings())
 	}
-	got, err := f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "shop/checkout"})
+	got, err := f.getObject(kinds.KindResolutionPolicy, "shop/checkout")
 	must.OK(f.t, err)
 	if string(got.GetSpec()) != policy {
 		t.Errorf("expected the policy %s, found %s", policy, got.GetSpec())
@@ -30,11 +29,9 @@ func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 
 	// The response names the services that ignore the evacuation, and the audit trail records whether it was forced.
 	for _, force := range []bool{false, true} {
-		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{
-			Region:   "eu-central",
-			Duration: durationpb.New(time.Minute),
-			Force:    force,
-		})
+		request := wholeRegion("eu-central", time.Minute)
+		request.Force = force
+		e, err := f.evacuations().Start(f.localContext(), request)
 		must.OK(f.t, err)
 		want := "for 1 service(s): shop/checkout (it would leave 1 region serving, the policy asks for 2)"
 		if force {

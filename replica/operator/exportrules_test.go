@@ -11,9 +11,12 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // noClusters makes a [rule] refuse every export of its services.
@@ -21,12 +24,12 @@ const noClusters = ""
 
 // rule returns an export rule that lets only the clusters export the matching services. The clusters are separated by spaces,
 // and "" allows none.
-func rule(name, services, clusters string) *pb.ExportRuleInfo {
+func rule(name, services, clusters string) *kindspb.Object {
 	quoted := []string{}
 	for _, c := range strings.Fields(clusters) {
 		quoted = append(quoted, fmt.Sprintf("%q", c))
 	}
-	return &pb.ExportRuleInfo{Name: name, Spec: fmt.Appendf(nil, `{"services":[%q],"clusters":[%s]}`, services, strings.Join(quoted, ","))}
+	return &kindspb.Object{Kind: kinds.KindExportRule, Name: name, Spec: fmt.Appendf(nil, `{"services":[%q],"clusters":[%s]}`, services, strings.Join(quoted, ","))}
 }
 
 // newTwoExporterFixture returns a fixture in which west-1 and eu-1 both export shop/checkout.
@@ -41,15 +44,15 @@ func newTwoExporterFixture(t *testing.T) *fixture {
 	return f
 }
 
-func (f *fixture) applyRules(rules ...*pb.ExportRuleInfo) (*pb.ApplyExportRulesResponse, error) {
+func (f *fixture) applyRules(rules ...*kindspb.Object) (*kindspb.ChangeResponse, error) {
 	f.t.Helper()
-	return f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: rules})
+	return f.objects().Apply(f.localContext(), &kindspb.ChangeRequest{Objects: rules})
 }
 
 // forceRules applies rules even if they refuse an existing export.
-func (f *fixture) forceRules(rules ...*pb.ExportRuleInfo) (*pb.ApplyExportRulesResponse, error) {
+func (f *fixture) forceRules(rules ...*kindspb.Object) (*kindspb.ChangeResponse, error) {
 	f.t.Helper()
-	return f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: rules, Force: true})
+	return f.objects().Apply(f.localContext(), &kindspb.ChangeRequest{Objects: rules, Force: true})
 }
 
 // exporters are the clusters that export shop/checkout, refused ones left out.
@@ -90,20 +93,11 @@ func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 	shop := rule("shop", "shop/*", "region:us-west")
 
 	// A dry run names the export that would be refused.
-	dry, err := f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: []*pb.ExportRuleInfo{shop}, DryRun: true})
+	dry, err := f.objects().Apply(f.localContext(), &kindspb.ChangeRequest{Objects: []*kindspb.Object{shop}, DryRun: true})
 	must.OK(f.t, err)
-	if got := dry.GetRules()[0].GetAction(); got != "created" {
-		t.Errorf("action: got %q, want created", got)
-	}
-	if len(dry.GetTakesAway()) != 1 {
-		t.Fatalf("expected the dry run to refuse one export, found %v", dry)
-	}
-	refused := dry.GetTakesAway()[0]
-	if refused.GetCluster() != "eu-1" || refused.GetRegion() != "eu-central" {
-		t.Errorf("expected the export of eu-1 in eu-central, found %v", refused)
-	}
-	if refused.GetEndpoints() != 2 || refused.GetRules()[0] != "shop" {
-		t.Errorf("expected the rule shop to refuse both endpoints, found %v", refused)
+	want := []string{"cluster eu-1 may no longer export shop/checkout", "this change interrupts existing exports, so it requires --force"}
+	if change := dry.GetChanges()[0]; change.GetAction() != "created" || !slices.Equal(change.GetWarnings(), want) {
+		t.Errorf("expected a creation with the warnings %q, found %v", want, change)
 	}
 	f.wantExporters("eu-1 west-1")
 
@@ -133,73 +127,45 @@ func TestApplyExportRulesRequiresForceToRefuseExports(t *testing.T) {
 	// Applying the same rule again needs no force.
 	again, err := f.applyRules(shop)
 	must.OK(f.t, err)
-	if again.GetRules()[0].GetAction() != "unchanged" || len(again.GetTakesAway()) > 0 {
+	if change := again.GetChanges()[0]; change.GetAction() != "unchanged" || len(change.GetWarnings()) > 0 {
 		t.Errorf("expected nothing to change, found %v", again)
 	}
-	list, err := f.server.ListExportRules(f.localContext(), &pb.ListExportRulesRequest{Consistent: true})
+	stored, err := f.getObject(kinds.KindExportRule, "shop")
 	must.OK(f.t, err)
-	if got := list.GetRules(); len(got) != 1 || got[0].GetRefuses() != 1 || got[0].GetMeta().GetGeneration() != 1 ||
-		string(got[0].GetSpec()) != `{"services":["shop/*"],"clusters":["region:us-west"]}` {
-		t.Errorf("expected the stored rule in generation 1, refusing one export, found %v", got)
+	if stored.GetRevision().GetGeneration() != 1 || string(stored.GetSpec()) != `{"services":["shop/*"],"clusters":["region:us-west"]}` {
+		t.Errorf("expected the stored rule in generation 1, found %v", stored)
 	}
 
 	// Deleting the rule restores the export.
-	gone, err := f.server.DeleteExportRule(f.localContext(), &pb.DeleteExportRuleRequest{Name: "shop"})
+	gone, err := f.objects().Delete(f.localContext(), requests.Object(kinds.KindExportRule, "shop", ""))
 	must.OK(f.t, err)
-	if len(gone.GetGivesBack()) != 1 || len(gone.GetTakesAway()) > 0 {
+	if !slices.Equal(gone.GetChanges()[0].GetWarnings(), []string{"cluster eu-1 may export shop/checkout again"}) {
 		t.Errorf("expected the deletion to restore one export and to refuse none, found %v", gone)
 	}
 	f.wantExporters("eu-1 west-1")
-	_, err = f.server.GetExportRule(f.localContext(), &pb.GetExportRuleRequest{Name: "shop"})
+	_, err = f.getObject(kinds.KindExportRule, "shop")
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
-// west-1 and eu-1 both export shop/checkout, and one rule that allows a cluster is enough. The response lists the rules in the file's
-// order, but they are written in an order that never refuses ("takes away") an export.
-func TestApplyExportRulesOrdersWrites(t *testing.T) {
+// west-1 and eu-1 both export shop/checkout. Each of the three rules alone would refuse an export, but they are one change.
+func TestExportRulesAreJudgedAndWrittenTogether(t *testing.T) {
 	f := newTwoExporterFixture(t)
-	// The deny rule comes first in the file. If it were also written first, it would briefly refuse every export.
-	r, err := f.applyRules(rule("a-deny", "*/*", noClusters), rule("shop", "shop/*", "west-1 eu-1"))
+	before := f.node.Own().Version.Seq
+	_, err := f.applyRules(rule("a-deny", "*/*", noClusters), rule("west", "shop/*", "west-1"), rule("europe", "shop/*", "eu-1"))
 	must.OK(f.t, err)
-	if len(r.GetTakesAway()) > 0 || len(r.GetRules()) != 2 || r.GetRules()[0].GetName() != "a-deny" {
-		t.Errorf("expected nothing to be taken away, found %v", r)
-	}
-	var order []string
-	for _, line := range auditedAs(t, f, "put-object") { // newest first
-		order = append(order, strings.SplitN(line, ":", 2)[0])
-	}
-	if !slices.Equal(order, []string{"exportrule/a-deny", "exportrule/shop"}) {
-		t.Errorf("expected the allowing rule to be written first, found %v", order)
+	if changes := f.node.Own().Version.Seq - before; changes != 1 {
+		t.Errorf("expected one change, found %d", changes)
 	}
 	f.wantExporters("eu-1 west-1")
 
-	_, err = f.server.DeleteExportRule(f.localContext(), &pb.DeleteExportRuleRequest{Name: "shop"}) // a-deny would refuse both
+	deletion := &kindspb.ChangeRequest{Objects: []*kindspb.Object{rule("west", "", ""), rule("europe", "", "")}}
+	_, err = f.objects().Delete(f.localContext(), deletion) // a-deny would refuse both
 	expectRefusal(t, err, codes.FailedPrecondition, "TAKES_AWAY")
-	_, err = f.server.DeleteExportRule(f.localContext(), &pb.DeleteExportRuleRequest{Name: "shop", Force: true})
+	deletion.Force = true
+	_, err = f.objects().Delete(f.localContext(), deletion)
 	must.OK(f.t, err)
 	f.wantExporters("")
 	if found := auditedAs(t, f, "force-export-rules"); len(found) != 1 || !strings.Contains(found[0], "2 export(s)") {
-		t.Errorf("expected the force in the audit trail, found %v", found)
-	}
-}
-
-// Together the two rules allow both clusters. But they are written one by one, and either rule alone refuses the other cluster.
-func TestApplyExportRulesRequiresForceWithoutSafeOrder(t *testing.T) {
-	f := newTwoExporterFixture(t)
-	split := []*pb.ExportRuleInfo{rule("a", "shop/*", "west-1"), rule("b", "shop/*", "eu-1")}
-	// A dry run warns of that interruption. TakesAway lists only the exports that stay refused in the end.
-	dry, err := f.server.ApplyExportRules(f.localContext(), &pb.ApplyExportRulesRequest{Rules: split, DryRun: true})
-	must.OK(f.t, err)
-	if len(dry.GetTakesAway()) > 0 || len(dry.GetRules()[0].GetWarnings()) != 1 {
-		t.Errorf("expected a warning and nothing taken away in the end, found %v", dry)
-	}
-	_, err = f.applyRules(split...)
-	expectRefusal(t, err, codes.FailedPrecondition, "NO_SAFE_ORDER")
-	f.wantExporters("eu-1 west-1")
-	_, err = f.forceRules(split...)
-	must.OK(f.t, err)
-	f.wantExporters("eu-1 west-1")
-	if found := auditedAs(t, f, "force-export-rules"); len(found) != 1 || !strings.Contains(found[0], "for a moment") {
 		t.Errorf("expected the force in the audit trail, found %v", found)
 	}
 }
@@ -208,15 +174,14 @@ func TestApplyExportRulesRequiresForceWithoutSafeOrder(t *testing.T) {
 func TestApplyExportRulesValidation(t *testing.T) {
 	f := newFixture(t)
 	for _, tt := range []struct {
-		rules []*pb.ExportRuleInfo
+		rules []*kindspb.Object
 		want  string
 	}{
-		{nil, "expected 1 to 200 export rules at once, found 0"},
-		{[]*pb.ExportRuleInfo{rule("a", "*/*", noClusters), rule("a", "*/*", noClusters)}, "given twice"},
+		{[]*kindspb.Object{rule("a", "*/*", noClusters), rule("a", "*/*", noClusters)}, "given twice"},
 		// The pattern lacks a namespace.
-		{[]*pb.ExportRuleInfo{rule("A", "payments", "x..y")}, `services[0]: pattern "payments"`},
-		{[]*pb.ExportRuleInfo{{Name: "a", Spec: []byte(`{"services":["a/b"],"except":[]}`)}}, "except"}, // an unknown field
-		{[]*pb.ExportRuleInfo{{Name: "a"}}, "expected 1 to 65536 bytes of JSON"},
+		{[]*kindspb.Object{rule("A", "payments", "x..y")}, `services[0]: pattern "payments"`},
+		{[]*kindspb.Object{{Kind: kinds.KindExportRule, Name: "a", Spec: []byte(`{"services":["a/b"],"except":[]}`)}}, "except"}, // an unknown field
+		{[]*kindspb.Object{{Kind: kinds.KindExportRule, Name: "a"}}, "cannot decode the spec"},
 	} {
 		_, err := f.forceRules(tt.rules...)
 		expectRefusal(t, err, codes.InvalidArgument, "INVALID")
@@ -227,7 +192,7 @@ func TestApplyExportRulesValidation(t *testing.T) {
 	// Unknown names only cause a warning. west-1 is a member, and a pattern such as mars-* need not match any cluster.
 	r, err := f.forceRules(rule("a", "bank/*", "west-1 mars-1 region:venus mars-*"))
 	must.OK(f.t, err)
-	if got := r.GetRules()[0].GetWarnings(); len(got) != 1 ||
+	if got := r.GetChanges()[0].GetWarnings(); len(got) != 1 ||
 		got[0] != "not part of the federation: cluster mars-1, region venus; the rule applies to them once they join" {
 		t.Errorf("expected a warning about the unknown cluster and region, found %v", got)
 	}
@@ -236,7 +201,7 @@ func TestApplyExportRulesValidation(t *testing.T) {
 // Each rule is within its own limit, but together they have more than MaxExportPatterns.
 func TestApplyExportRulesLimitsPatterns(t *testing.T) {
 	f := newFixture(t)
-	var rules []*pb.ExportRuleInfo
+	var rules []*kindspb.Object
 	clusters := make([]string, catalog.MaxRulePatterns)
 	for i := range clusters {
 		clusters[i] = fmt.Sprintf("c%d", i)
@@ -350,9 +315,7 @@ func TestRefusedExportsAreReported(t *testing.T) {
 	if !strings.Contains(err.Error(), "cluster west-1 exports it, refused by export rule shop") {
 		t.Errorf("expected the rule to be named, found %v", err)
 	}
-	applied, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{
-		Document: []byte("services: [{name: shop/cart, ports: [{port: 80}], endpoints: [{address: 10.1.0.9}]}]"),
-	})
+	applied, err := f.applyOne(requests.Services("services: [{name: shop/cart, ports: [{port: 80}], endpoints: [{address: 10.1.0.9}]}]"))
 	must.OK(f.t, err)
 	if got := applied.GetWarnings(); len(got) != 1 ||
 		got[0] != "service shop/cart of cluster west-1 is refused by export rule shop, so no clients are sent to it" {

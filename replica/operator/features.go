@@ -38,7 +38,7 @@ func (s *Server) snapshotFeatures() []feature.Snapshot {
 
 // RolloutService returns the service behind "federator rollout".
 func (s *Server) RolloutService() rolloutpb.RolloutsServer {
-	return &rolloutrun.Service{Runner: s.Rollouts, Catalog: s.Catalog, Meta: s.store().Meta}
+	return &rolloutrun.Service{Runner: s.Rollouts, Catalog: s.Catalog, Meta: s.Store().Meta}
 }
 
 // snapshotCertificates returns the state of the certificates of the replica and of its pods.

@@ -20,7 +20,7 @@ func TestChangeWaitsUntilRegionIsFounded(t *testing.T) {
 	changed := make(chan error, 1)
 	go func() {
 		// Any change will do. Note writes an audit entry with an action, a target and a detail.
-		_, err := f.server.store().Note(f.localContext(), "test", "first", "")
+		_, err := f.server.Store().Note(f.localContext(), "test", "first", "")
 		changed <- err
 	}()
 	select {
@@ -55,7 +55,7 @@ func TestChangeFailsIfRegionStaysUnfounded(t *testing.T) {
 		Started:  time.Now().Add(-objectapi.FoundingTime),
 	})
 	// Any change will do. Note writes an audit entry with an action, a target and a detail.
-	if _, err := f.server.store().Note(f.localContext(), "test", "first", ""); err == nil ||
+	if _, err := f.server.Store().Note(f.localContext(), "test", "first", ""); err == nil ||
 		!strings.Contains(err.Error(), "not founded yet") {
 		t.Errorf("expected an error that the region is not founded yet, found %v", err)
 	}

@@ -11,24 +11,23 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kinds/bundle"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/replica/builtin"
 )
 
-// Some kinds also have an RPC of their own. The generic Apply and Delete must deny exactly the roles that this RPC denies.
-func TestKindsRequireRolesOfTheirRPCs(t *testing.T) {
-	ownRPC := map[string]string{
-		kinds.KindDrillGate:        pb.Operator_CreateGate_FullMethodName,
-		kinds.KindDrillSchedule:    pb.Operator_ApplySchedule_FullMethodName,
-		kinds.KindExportRule:       pb.Operator_ApplyExportRules_FullMethodName,
-		"MTLSPolicy":               pb.Operator_RequireMTLS_FullMethodName,
-		kinds.KindRegionTrust:      pb.Operator_SetRegionTrust_FullMethodName,
-		kinds.KindResolutionPolicy: pb.Operator_ApplyPolicy_FullMethodName,
-		kinds.KindStaticService:    pb.Operator_ApplyServices_FullMethodName,
-		bundle.KindName:            pb.Operator_PutTrustDomain_FullMethodName,
+// The methods allow the role operator, so the service must check the role of each kind by itself.
+func TestChangesRequireTheRoleOfTheirKind(t *testing.T) {
+	needsAdmin := map[string]bool{
+		kinds.KindDrillGate:        true,
+		kinds.KindDrillSchedule:    false,
+		kinds.KindExportRule:       true,
+		"MTLSPolicy":               true,
+		kinds.KindRegionTrust:      true,
+		kinds.KindResolutionPolicy: false,
+		kinds.KindStaticService:    false,
+		bundle.KindName:            true,
 	}
 	// Each operator is named after its role.
 	access := &rpc.Access{
@@ -38,21 +37,23 @@ func TestKindsRequireRolesOfTheirRPCs(t *testing.T) {
 	}
 	objects := newFixture(t).server.Objects(builtin.Kinds(), access.RequireRole)
 	methods := map[string]func(context.Context, *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error){
-		kindspb.Objects_Apply_FullMethodName: objects.Apply, kindspb.Objects_Delete_FullMethodName: objects.Delete,
+		kindspb.Objects_Apply_FullMethodName:         objects.Apply,
+		kindspb.Objects_ApplyAndPrune_FullMethodName: objects.ApplyAndPrune,
+		kindspb.Objects_Delete_FullMethodName:        objects.Delete,
 	}
 	for _, role := range []string{"viewer", "operator", "admin"} {
 		ctx := peer.NewContext(t.Context(), &peer.Peer{AuthInfo: rpc.Peer{ID: identity.OperatorID(domain, role)}})
 		if err := access.Authorise(ctx, kindspb.Objects_List_FullMethodName); err != nil {
 			t.Errorf("the role %s cannot list objects: %v", role, err)
 		}
-		for kind, own := range ownRPC {
+		for kind, onlyAdmins := range needsAdmin {
 			for method, call := range methods {
 				err := access.Authorise(ctx, method)
 				if err == nil {
 					_, err = call(ctx, &kindspb.ChangeRequest{DryRun: true, Objects: []*kindspb.Object{{Kind: kind, Name: "x"}}})
 				}
 				denied := status.Code(err) == codes.PermissionDenied
-				wantDenied := access.Authorise(ctx, own) != nil
+				wantDenied := role == "viewer" || role == "operator" && onlyAdmins
 				if denied != wantDenied {
 					t.Errorf("%s of a %s by the role %s: expected denied=%t, found %v", method, kind, role, wantDenied, err)
 				}

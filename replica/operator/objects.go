@@ -6,12 +6,12 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/federation/ca/federatedbundles"
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds"
-	"github.com/federator/federator/kinds/bundle"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/machine/maintenancerun"
 	"github.com/federator/federator/mesh/strictmtls"
@@ -31,11 +31,11 @@ func (s *Server) Objects(registry kinds.Registry, requireRole func(context.Conte
 	externalServices := objectapi.WithWarnings(func(stored []*catalog.Object, written map[string][]byte) map[string][]string {
 		return external.Preview(stored, written, s.Zone)
 	})
-	return &objectapi.Service{Store: s.store, Kinds: registry, RequireRole: requireRole, Features: []objectapi.Feature{
+	return &objectapi.Service{Store: s.Store, Kinds: registry, RequireRole: requireRole, Features: []objectapi.Feature{
 		corekinds.Objects(),
 		s.partners().Objects(),
 		s.mtls().Objects(),
-		s.drills().Objects(),
+		drillrun.Objects(),
 		s.Rollouts.Objects(),
 		maintenancerun.Objects(),
 		{Handlers: map[string]objectapi.Handler{string(external.Kind): {Apply: externalServices}}},
@@ -47,72 +47,22 @@ func (s *Server) Objects(registry kinds.Registry, requireRole func(context.Conte
 
 func (s *Server) partners() federatedbundles.Partners {
 	roots := func() []*x509.Certificate { return s.Trust.Roots() }
-	return federatedbundles.Partners{Store: s.store(), Roots: roots, MayCreate: s.credentials().MayCreate}
-}
-
-// ApplyServices writes the services of a document to a cluster of this region.
-func (s *Server) ApplyServices(ctx context.Context, r *pb.ApplyServicesRequest) (*pb.ApplyServicesResponse, error) {
-	return corekinds.Services{Store: s.store()}.Apply(ctx, r)
-}
-
-// DeleteService deletes a service that was applied.
-func (s *Server) DeleteService(ctx context.Context, r *pb.DeleteServiceRequest) (*pb.DeleteServiceResponse, error) {
-	return corekinds.Services{Store: s.store()}.Remove(ctx, r)
-}
-
-// ListPolicies lists the policies by name.
-func (s *Server) ListPolicies(ctx context.Context, r *pb.ListPoliciesRequest) (*pb.ListPoliciesResponse, error) {
-	return corekinds.Policies{Store: s.store()}.List(ctx, r)
-}
-
-// GetPolicy returns one policy.
-func (s *Server) GetPolicy(ctx context.Context, r *pb.GetPolicyRequest) (*pb.PolicyInfo, error) {
-	return corekinds.Policies{Store: s.store()}.Describe(ctx, r)
-}
-
-// ApplyPolicy writes a policy, unless it is unchanged.
-func (s *Server) ApplyPolicy(ctx context.Context, r *pb.ApplyPolicyRequest) (*pb.ApplyPolicyResponse, error) {
-	return corekinds.Policies{Store: s.store()}.Apply(ctx, r)
-}
-
-// DeletePolicy deletes a policy. Its services then follow the default policy, or the built-in rules.
-func (s *Server) DeletePolicy(ctx context.Context, r *pb.DeletePolicyRequest) (*pb.DeletePolicyResponse, error) {
-	return corekinds.Policies{Store: s.store()}.Remove(ctx, r)
-}
-
-// ListExportRules lists the export rules by name.
-func (s *Server) ListExportRules(ctx context.Context, r *pb.ListExportRulesRequest) (*pb.ListExportRulesResponse, error) {
-	return corekinds.ExportRules{Store: s.store()}.List(ctx, r)
-}
-
-// GetExportRule returns one export rule.
-func (s *Server) GetExportRule(ctx context.Context, r *pb.GetExportRuleRequest) (*pb.ExportRuleInfo, error) {
-	return corekinds.ExportRules{Store: s.store()}.Describe(ctx, r)
-}
-
-// ApplyExportRules writes export rules, unless they would refuse an existing export.
-func (s *Server) ApplyExportRules(ctx context.Context, r *pb.ApplyExportRulesRequest) (*pb.ApplyExportRulesResponse, error) {
-	return corekinds.ExportRules{Store: s.store()}.Apply(ctx, r)
-}
-
-// DeleteExportRule deletes an export rule, unless an existing export would then be refused.
-func (s *Server) DeleteExportRule(ctx context.Context, r *pb.DeleteExportRuleRequest) (*pb.DeleteExportRuleResponse, error) {
-	return corekinds.ExportRules{Store: s.store()}.Remove(ctx, r)
+	return federatedbundles.Partners{Store: s.Store(), Roots: roots, MayCreate: s.credentials().MayCreate}
 }
 
 // CheckExport reports whether the current rules allow a cluster to export a service.
 func (s *Server) CheckExport(ctx context.Context, r *pb.CheckExportRequest) (*pb.CheckExportResponse, error) {
-	return corekinds.ExportRules{Store: s.store()}.Check(ctx, r)
+	return corekinds.ExportRules{Store: s.Store()}.Check(ctx, r)
 }
 
 // SetRegionTrust sets the regions whose tokens and operators this region trusts.
 func (s *Server) SetRegionTrust(ctx context.Context, r *pb.SetRegionTrustRequest) (*pb.SetRegionTrustResponse, error) {
-	return corekinds.RegionTrust{Store: s.store()}.Set(ctx, r)
+	return corekinds.RegionTrust{Store: s.Store()}.Set(ctx, r)
 }
 
 // ListRegionTrust lists which regions each region trusts.
 func (s *Server) ListRegionTrust(ctx context.Context, r *pb.ListRegionTrustRequest) (*pb.ListRegionTrustResponse, error) {
-	return corekinds.RegionTrust{Store: s.store()}.List(ctx, r)
+	return corekinds.RegionTrust{Store: s.Store()}.List(ctx, r)
 }
 
 // PutTrustDomain adds or updates a foreign trust domain.
@@ -125,11 +75,6 @@ func (s *Server) ListTrustDomains(ctx context.Context, r *pb.ListTrustDomainsReq
 	return s.partners().List(ctx, r)
 }
 
-// DeleteTrustDomain removes a foreign trust domain's bundle from all workloads.
-func (s *Server) DeleteTrustDomain(ctx context.Context, r *pb.DeleteTrustDomainRequest) (*pb.DeleteTrustDomainResponse, error) {
-	return &pb.DeleteTrustDomainResponse{}, s.store().Delete(ctx, bundle.KindTrustDomain, r.GetName())
-}
-
 // xdsClients asks all replicas of the region for their clients.
 func (s *Server) xdsClients(ctx context.Context) []*pb.XDSServer {
 	if s.XDS == nil {
@@ -139,7 +84,7 @@ func (s *Server) xdsClients(ctx context.Context) []*pb.XDSServer {
 }
 
 func (s *Server) mtls() *strictmtls.Policies {
-	return &strictmtls.Policies{Store: s.store(), Sidecars: s.Sidecars, XDSClients: s.xdsClients}
+	return &strictmtls.Policies{Store: s.Store(), Sidecars: s.Sidecars, XDSClients: s.xdsClients}
 }
 
 // RequireMTLS requires mTLS for a service. Every cluster that exports it must list its identities, or have sidecars.

@@ -9,9 +9,11 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/api/kindspb"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // eu-central deletes a policy, and an operator then writes it again here. That write must win in both regions, even if this
@@ -33,10 +35,7 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 			f := newFixture(t)
 			europe := newEurope(f)
 			if tt.held {
-				_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{
-					Name: "default",
-					Spec: []byte(`{"regionOrder":["us-west"]}`),
-				})
+				_, err := f.applyPolicy("default", `{"regionOrder":["us-west"]}`)
 				must.OK(f.t, err)
 				europe.adopt(f.storedObject(europe.policy))
 			} else {
@@ -44,13 +43,11 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 			}
 			europe.commit(time.Now().Add(tt.ahead), &state.PutObject{ObjectKey: europe.policy, Deleted: true})
 			europe.publish()
-			if _, err := f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "default"}); err == nil {
+			if _, err := f.getObject(kinds.KindResolutionPolicy, "default"); err == nil {
 				t.Fatal("expected the deletion in eu-central to hide the policy here")
 			}
-			r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{
-				Name: "default",
-				Spec: []byte(`{"regionOrder":["eu-central"]}`),
-			})
+			const spec = `{"regionOrder":["eu-central"]}`
+			_, err := f.applyPolicy("default", spec)
 			must.OK(f.t, err)
 			europe.adopt(f.storedObject(europe.policy))
 			for region, held := range map[string]*catalog.Object{
@@ -58,12 +55,12 @@ func TestWriteSupersedesRemoteDeletion(t *testing.T) {
 				"eu-central": europe.state.Object(europe.policy),
 			} {
 				// The creation is generation 1, the deletion 2, and this write 3.
-				if held == nil || held.Deleted || held.Version.Generation != 3 || string(held.Spec) != string(r.GetPolicy().GetSpec()) {
+				if held == nil || held.Deleted || held.Version.Generation != 3 || string(held.Spec) != spec {
 					t.Errorf("expected %s to hold the write, in generation 3, found %v", region, held)
 				}
 			}
-			if list, err := f.server.ListPolicies(f.localContext(), nil); err != nil || len(list.GetPolicies()) != 1 {
-				t.Errorf("expected the policy to be listed, found %v, %v", list, err)
+			if _, err := f.getObject(kinds.KindResolutionPolicy, "default"); err != nil {
+				t.Errorf("expected the policy to be listed, found %v", err)
 			}
 		})
 	}
@@ -79,7 +76,7 @@ func TestWriteIsRefusedBehindUnadoptableVersion(t *testing.T) {
 		Spec:      []byte(`{"regionOrder":["eu-central"]}`),
 	})
 	europe.publish()
-	_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`)})
+	_, err := f.applyPolicy("default", `{"regionOrder":["us-west"]}`)
 	expectRefusal(t, err, codes.FailedPrecondition, "CLOCK")
 	if !strings.Contains(err.Error(), "eu-central is 6m0s ahead") || f.storedObject(europe.policy) != nil {
 		t.Errorf("expected nothing written and the skew named, found %v and %v", f.storedObject(europe.policy), err)
@@ -149,12 +146,15 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 	europe.commit(time.Now(), &state.PutObject{ObjectKey: europe.policy, Spec: []byte(`{}`)})
 	europe.publish()
 	const consistently, fromCatalog = true, false
+	list := func(name string, consistent bool) (*kindspb.ListResponse, error) {
+		return f.objects().List(f.localContext(), &kindspb.ListRequest{Kind: kinds.KindResolutionPolicy, Name: name, Consistent: consistent})
+	}
 	read := func(consistent bool) (listed int, get error) {
 		t.Helper()
-		list, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{Consistent: consistent})
+		all, err := list("", consistent)
 		must.OK(f.t, err)
-		_, get = f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "default", Consistent: consistent})
-		return len(list.GetPolicies()), get
+		_, get = list("default", consistent)
+		return len(all.GetObjects()), get
 	}
 	if n, err := read(fromCatalog); n != 1 || err != nil || f.caughtUp != 0 {
 		t.Errorf("expected the policy without catching up, found %d policies, %v, %d catch-ups", n, err, f.caughtUp)
@@ -171,9 +171,9 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 
 	// A replica that cannot catch up refuses consistent reads.
 	f.cannotCatchUp = state.FromCode("no-quorum", "none leads")
-	_, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{Consistent: true})
+	_, err := list("", consistently)
 	expectRefusal(t, err, codes.FailedPrecondition, "NO_QUORUM")
-	_, err = f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "default", Consistent: true})
+	_, err = list("default", consistently)
 	expectRefusal(t, err, codes.FailedPrecondition, "NO_QUORUM")
 }
 
@@ -181,42 +181,40 @@ func TestConsistentReadCatchesUp(t *testing.T) {
 func TestNoOpResponseCatchesUpFirst(t *testing.T) {
 	f := newFixture(t)
 	const dryRun, write = true, false
-	apply := func(dry bool) (*pb.ApplyPolicyResponse, error) {
-		return f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{
-			Name:   "default",
-			Spec:   []byte(`{"regionOrder":["us-west"]}`),
-			DryRun: dry,
-		})
+	apply := func(dry bool) (*kindspb.Change, error) {
+		request := requests.Policy("default", `{"regionOrder":["us-west"]}`)
+		request.DryRun = dry
+		return f.applyOne(request)
 	}
-	_, err := f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "default"})
+	err := f.deleteObject(kinds.KindResolutionPolicy, "default")
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	if f.caughtUp != 1 {
 		t.Errorf("expected one catch-up before NOT_FOUND, found %d", f.caughtUp)
 	}
-	if r, err := apply(write); err != nil || r.GetAction() != "created" || f.caughtUp != 1 {
-		t.Fatalf("expected a creation without another catch-up, found %v, %v", r, err)
+	if r, err := apply(write); err != nil || r.GetAction() != "created" || f.caughtUp != 2 {
+		t.Fatalf("expected a creation after a second catch-up, found %v, %v", r, err)
 	}
-	if r, err := apply(dryRun); err != nil || r.GetAction() != "unchanged" || f.caughtUp != 1 {
+	if r, err := apply(dryRun); err != nil || r.GetAction() != "unchanged" || f.caughtUp != 2 {
 		t.Errorf("expected an unchanged dry run without a catch-up, found %v, %v", r, err)
 	}
-	if r, err := apply(write); err != nil || r.GetAction() != "unchanged" || f.caughtUp != 2 {
-		t.Errorf("expected an unchanged policy after a second catch-up, found %v, %v, %d", r, err, f.caughtUp)
+	if r, err := apply(write); err != nil || r.GetAction() != "unchanged" || f.caughtUp != 3 {
+		t.Errorf("expected an unchanged policy after a third catch-up, found %v, %v, %d", r, err, f.caughtUp)
 	}
 	// The response must reflect changes that arrive while the replica catches up.
 	key := catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}
 	f.appliedAtCatchUp = &state.PutObject{ObjectKey: key, Spec: []byte(`{"regionOrder":["eu-central"]}`)}
 	// The creation was generation 1, the change that arrives is 2, and this write is 3.
-	if r, err := apply(write); err != nil || r.GetAction() != "changed" || r.GetPolicy().GetMeta().GetGeneration() != 3 {
+	if r, err := apply(write); err != nil || r.GetAction() != "changed" || f.storedObject(key).Version.Generation != 3 {
 		t.Errorf("expected it to be written again, found %v, %v", r, err)
 	}
 	f.commit(&state.PutObject{ObjectKey: key, Deleted: true})
 	f.appliedAtCatchUp = &state.PutObject{ObjectKey: key, Spec: []byte(`{}`)}
-	if _, err := f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "default"}); err != nil {
+	if err := f.deleteObject(kinds.KindResolutionPolicy, "default"); err != nil {
 		t.Errorf("expected what arrived meanwhile to be deleted, found %v", err)
 	}
 
 	// A replica that cannot catch up must not answer "not found".
 	f.cannotCatchUp = state.FromCode("no-quorum", "none leads")
-	_, err = f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "default"})
+	err = f.deleteObject(kinds.KindResolutionPolicy, "default")
 	expectRefusal(t, err, codes.FailedPrecondition, "NO_QUORUM")
 }

@@ -72,7 +72,7 @@ func TestPagingOfServicesBeyondMessageSize(t *testing.T) {
 	f := newFixture(t)
 	names := f.importMany(20_000, 1) // each service has one endpoint
 	agent := f.dial()
-	// A client from before paging requests the whole list at once.
+	// This requests the whole list at once.
 	_, err := agent.Services(t.Context(), &pb.ServicesRequest{})
 	if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "supports paging") {
 		t.Errorf("expected ResourceExhausted with the advice to use paging, found %v", err)
@@ -124,20 +124,15 @@ func TestPagingOfEveryList(t *testing.T) {
 	const services, endpointsEach = 3, 3
 	f.importMany(services, endpointsEach)
 	for _, name := range []string{"shop/a", "shop/b", "shop/c"} {
-		_, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: name, Spec: []byte(`{"regionOrder":["us-west"]}`)})
-		must.OK(f.t, err)
-		_, err = f.server.CreateToken(f.localContext(), &pb.CreateTokenRequest{Description: name})
+		_, err := f.server.CreateToken(f.localContext(), &pb.CreateTokenRequest{Description: name})
 		must.OK(f.t, err)
 	}
 	agent := f.dial()
 	one := func() *pb.Page { return &pb.Page{Size: 1} }
 	comparePages(t, 3, &pb.ServicesRequest{}, &pb.ServicesRequest{Page: one()}, agent.Services)
-	comparePages(t, 3, &pb.ListPoliciesRequest{}, &pb.ListPoliciesRequest{Page: one()}, agent.ListPolicies)
 	comparePages(t, 3, &pb.ListTokensRequest{}, &pb.ListTokensRequest{Page: one()}, agent.ListTokens)
 	comparePages(t, 3, &pb.ListAuditRequest{}, &pb.ListAuditRequest{Page: one()}, agent.ListAudit)
 	comparePages(t, 1, &pb.MembersRequest{}, &pb.MembersRequest{Page: one()}, agent.Members)
-	comparePages(t, 0, &pb.ListExportRulesRequest{}, &pb.ListExportRulesRequest{Page: one()}, agent.ListExportRules)
-	comparePages(t, 0, &pb.ListEvacuationsRequest{}, &pb.ListEvacuationsRequest{Page: one()}, agent.ListEvacuations)
 	comparePages(t, 0, &pb.ListDrillsRequest{}, &pb.ListDrillsRequest{Page: one()}, agent.ListDrills)
 	comparePages(t, 0, &pb.ListGatesRequest{}, &pb.ListGatesRequest{Page: one()}, agent.ListGates)
 	comparePages(t, 0, &pb.ListSchedulesRequest{}, &pb.ListSchedulesRequest{Page: one()}, agent.ListSchedules)

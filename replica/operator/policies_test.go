@@ -10,23 +10,22 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/federation/objectapi"
+	"github.com/federator/federator/internal/api/kindspb"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/must"
 )
 
-// 2000 policies of 45 long region names (2.5 kB each) exceed the 4 MiB of a listing. The first, with 200, is too long to be shown
-// with its spec.
-func TestListPoliciesFitsMessageWithManyClusterPolicies(t *testing.T) {
+// 2000 policies of 45 long region names (2.5 kB each) need several pages. The first two are for the same service, so the listing has
+// the older one, and names the other as a problem.
+func TestListHasThePoliciesOfClusters(t *testing.T) {
 	f := newFixture(t)
 	const many = 2000
 	records := []catalog.Record{{Region: &catalog.Region{Name: "us-west", Epoch: 1, Clusters: []string{"west-1"}}}}
 	for i := range many {
-		regions := 45
-		if i == 0 {
-			regions = 200
-		}
-		p := catalog.ClusterPolicy{Service: fmt.Sprintf("s%d", i), CreatedAt: noon}
-		for n := range regions {
+		p := catalog.ClusterPolicy{Service: fmt.Sprintf("s%04d", max(i, 1)), CreatedAt: noon.Add(-time.Duration(i) * time.Second)}
+		for n := range 45 {
 			p.Policy.RegionOrder = append(p.Policy.RegionOrder, strings.Repeat("r", 50)+fmt.Sprint(n))
 		}
 		spec, err := json.Marshal(p)
@@ -46,19 +45,25 @@ func TestListPoliciesFitsMessageWithManyClusterPolicies(t *testing.T) {
 		Version: catalog.Version{Epoch: 1, Seq: 1},
 		Records: records,
 	}, time.Now()))
-	list, err := f.server.ListPolicies(f.localContext(), &pb.ListPoliciesRequest{})
-	must.OK(f.t, err)
-	shown := list.GetClusterPolicies()
-	if n := len(shown) + int(list.GetClusterPoliciesLeftOut()); n != many || list.GetClusterPoliciesLeftOut() == 0 {
-		t.Fatalf("expected what does not fit of %d to be counted, found %d shown and %d left out", many, len(shown),
-			list.GetClusterPoliciesLeftOut())
+	var all []*kindspb.Object
+	request := &kindspb.ListRequest{Kind: kinds.KindResolutionPolicy, FromClusters: true}
+	for more := true; more; more = request.GetAfter() != "" {
+		page, err := f.objects().List(f.localContext(), request)
+		must.OK(f.t, err)
+		if size := proto.Size(page); size > 2*objectapi.MaxPageBytes {
+			t.Errorf("a page has %d bytes", size)
+		}
+		all = append(all, page.GetObjects()...)
+		request.After = page.GetNextPage()
 	}
-	const maxListed = 4 << 20
-	if size := proto.Size(list); size > maxListed+1<<20 {
-		t.Errorf("expected at most 1 MiB more than %d bytes, found %d", maxListed, size)
+	if len(all) != many-1 {
+		t.Fatalf("expected %d policies, found %d", many-1, len(all))
 	}
-	if len(shown[0].GetSpec()) != 0 || len(shown[1].GetSpec()) == 0 || shown[0].GetStanding() != string(catalog.StandsInForce) {
-		t.Errorf("expected the first policy in force and without its spec, and the second with its spec, found %d and %d bytes",
-			len(shown[0].GetSpec()), len(shown[1].GetSpec()))
+	want := &kindspb.Status{Accepted: true, Reason: "Accepted", Problems: []string{"shop/p0000 is behind an older policy: west-1/shop/p0001"}}
+	if first := all[0]; first.GetName() != "shop/s0001" || first.GetCluster() != "west-1" || !proto.Equal(first.GetStatus(), want) {
+		t.Errorf("expected shop/s0001 of west-1 with the status %v, found %s of %s with %v", want, first.GetName(), first.GetCluster(), first.GetStatus())
+	}
+	if _, err := f.getObject(kinds.KindResolutionPolicy, "shop/s0001"); rpc.Reason(err) != "NOT_FOUND" {
+		t.Errorf("expected only the policies of operators without FromClusters, found %v", err)
 	}
 }

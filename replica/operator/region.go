@@ -88,12 +88,12 @@ func (s *Server) RotateKeyring(ctx context.Context, r *pb.RotateKeyringRequest) 
 	if len(r.GetWithout()) > 0 {
 		detail = "without " + strings.Join(r.GetWithout(), ", ")
 	}
-	if _, err := s.store().Note(ctx, "rotate-keyring", "gossip keyring", detail); err != nil {
+	if _, err := s.Store().Note(ctx, "rotate-keyring", "gossip keyring", detail); err != nil {
 		return nil, err
 	}
 	if err := s.Config.RotateKeyring(ctx, r.GetWithout()); err != nil {
 		// The caller needs the error of the rotation, so a failure to audit it is ignored.
-		_, _ = s.store().Note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error())
+		_, _ = s.Store().Note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error())
 		return nil, externalError(err)
 	}
 	return s.KeyringStatus(ctx, nil)

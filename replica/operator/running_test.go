@@ -12,7 +12,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
@@ -24,7 +23,7 @@ import (
 func TestListAudit(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
-	_, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "us-west", Duration: durationpb.New(time.Minute)})
+	_, err := f.evacuations().Start(f.localContext(), wholeRegion("us-west", time.Minute))
 	must.OK(f.t, err)
 	r, err := f.server.ListAudit(f.localContext(), &pb.ListAuditRequest{Actor: "uid:0"})
 	must.OK(f.t, err)
@@ -85,9 +84,9 @@ func TestLeaveOfStandby(t *testing.T) {
 	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "b"})
 	must.OK(f.t, err)
-	if f.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(f.server.store().Replicas()) != 1 {
+	if f.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(f.server.Store().Replicas()) != 1 {
 		t.Errorf("expected only replica a to remain, and to keep running, found %v, left %d, replicas %v", r, f.left,
-			f.server.store().Replicas())
+			f.server.Store().Replicas())
 	}
 }
 

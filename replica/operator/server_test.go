@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -17,9 +16,13 @@ import (
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/evacuationpb"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // checkoutDocument gives shop/checkout two endpoints in us-west. The fixture has two more in eu-central.
@@ -32,11 +35,11 @@ services:
       - {address: 10.1.0.2, zone: b}
 `
 
-func (f *fixture) apply(text string) *pb.ApplyServicesResponse {
+// apply applies a services file.
+func (f *fixture) apply(text string) {
 	f.t.Helper()
-	r, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(text)})
+	_, err := f.applyOne(requests.Services(text))
 	must.OK(f.t, err)
-	return r
 }
 
 // Each region has one replica (a in us-west, e0 in eu-central) and two endpoints of shop/checkout.
@@ -200,11 +203,9 @@ func TestEvacuationLifecycle(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
 	for _, length := range []time.Duration{time.Minute, time.Hour} {
-		e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{
-			Region:   "eu-central",
-			Duration: durationpb.New(length),
-			Reason:   "power",
-		})
+		request := wholeRegion("eu-central", length)
+		request.Reason = "power"
+		e, err := f.evacuations().Start(f.localContext(), request)
 		must.OK(f.t, err)
 		if left := e.GetRemaining().AsDuration(); left > length || left < length-time.Second {
 			t.Errorf("expected about %v to remain, found %v", length, left)
@@ -217,7 +218,7 @@ func TestEvacuationLifecycle(t *testing.T) {
 			t.Errorf("actor: got %q, want uid:0@a", got)
 		}
 	}
-	list, err := f.server.ListEvacuations(f.localContext(), nil)
+	list, err := f.evacuations().List(f.localContext(), nil)
 	must.OK(f.t, err)
 	if len(list.GetEvacuations()) != 1 || list.GetEvacuations()[0].GetReason() != "power" ||
 		list.GetEvacuations()[0].GetMeta().GetGeneration() != 2 {
@@ -230,20 +231,20 @@ func TestEvacuationLifecycle(t *testing.T) {
 	}
 
 	// The evacuation can be stopped, but only once.
-	_, err = f.server.StopEvacuation(f.localContext(), &pb.StopEvacuationRequest{Region: "eu-central"})
+	_, err = f.evacuations().Stop(f.localContext(), &evacuationpb.StopRequest{Scope: &evacuationpb.Scope{Region: "eu-central"}})
 	must.OK(f.t, err)
-	list, err = f.server.ListEvacuations(f.localContext(), nil)
+	list, err = f.evacuations().List(f.localContext(), nil)
 	must.OK(f.t, err)
 	if len(list.GetEvacuations()) != 0 {
 		t.Errorf("expected none, found %v", list)
 	}
-	_, err = f.server.StopEvacuation(f.localContext(), &pb.StopEvacuationRequest{Region: "eu-central"})
+	_, err = f.evacuations().Stop(f.localContext(), &evacuationpb.StopRequest{Scope: &evacuationpb.Scope{Region: "eu-central"}})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
 func TestEvacuateWarnsOfServiceWithoutEndpoints(t *testing.T) {
 	f := newFixture(t) // only eu-central has shop/checkout
-	e, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(time.Minute)})
+	e, err := f.evacuations().Start(f.localContext(), wholeRegion("eu-central", time.Minute))
 	must.OK(f.t, err)
 	if !strings.Contains(e.GetIgnored(), "shop/checkout") {
 		t.Errorf("expected the evacuation to be ignored for shop/checkout, found %q", e.GetIgnored())
@@ -259,91 +260,44 @@ func TestEvacuateWarnsOfServiceWithoutEndpoints(t *testing.T) {
 func TestEvacuateValidation(t *testing.T) {
 	f := newFixture(t)
 	for _, d := range []time.Duration{0, time.Millisecond, 25 * time.Hour} {
-		_, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "eu-central", Duration: durationpb.New(d)})
+		_, err := f.evacuations().Start(f.localContext(), wholeRegion("eu-central", d))
 		expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 	}
-	_, err := f.server.Evacuate(f.localContext(), &pb.EvacuateRequest{Region: "mars", Duration: durationpb.New(time.Minute)})
+	_, err := f.evacuations().Start(f.localContext(), wholeRegion("mars", time.Minute))
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	if !strings.Contains(err.Error(), "eu-central, us-west") {
 		t.Errorf("expected the known regions, found %v", err)
 	}
 }
 
-func TestServicesAreAppliedPrunedAndDeleted(t *testing.T) {
+func TestServicesAreAppliedAndDeleted(t *testing.T) {
 	f := newFixture(t)
-	type change struct{ Service, Action string }
-	actions := func(r *pb.ApplyServicesResponse) (out []change) {
-		for _, c := range r.GetChanges() {
-			out = append(out, change{c.GetService(), c.GetAction()})
-		}
-		return out
-	}
-
-	// A dry run reports the change, and stores nothing.
-	dry, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(checkoutDocument), DryRun: true})
-	must.OK(f.t, err)
-	if !slices.Equal(actions(dry), []change{{"shop/checkout", "created"}}) || len(f.sets("west-1")) != 0 {
-		t.Errorf("the dry run reported %q and stored %d sets, want a creation and no set", actions(dry), len(f.sets("west-1")))
-	}
-
-	// Each step builds on the previous one. Only with prune are services deleted that the document lacks.
 	for _, step := range []struct {
-		text  string
-		prune bool
-		want  []change
+		text   string
+		dryRun bool
+		want   string
+		stored int
 	}{
-		{text: checkoutDocument, want: []change{{"shop/checkout", "created"}}},
-		{text: checkoutDocument, want: []change{{"shop/checkout", "unchanged"}}},
-		{text: strings.ReplaceAll(checkoutDocument, "10.1.0.2", "10.1.0.3"), want: []change{{"shop/checkout", "changed"}}},
-		{text: strings.ReplaceAll(checkoutDocument, "checkout", "catalog"), want: []change{{"shop/catalog", "created"}}},
-		{
-			text:  strings.ReplaceAll(checkoutDocument, "checkout", "catalog"),
-			prune: true,
-			want:  []change{{"shop/catalog", "unchanged"}, {"shop/checkout", "deleted"}},
-		},
+		{text: checkoutDocument, dryRun: true, want: "created", stored: 0},
+		{text: checkoutDocument, want: "created", stored: 1},
+		{text: checkoutDocument, want: "unchanged", stored: 1},
+		{text: strings.ReplaceAll(checkoutDocument, "10.1.0.2", "10.1.0.3"), want: "changed", stored: 1},
+		{text: strings.ReplaceAll(checkoutDocument, "checkout", "catalog"), want: "created", stored: 2},
 	} {
-		r, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{
-			Cluster:  "west-1",
-			Document: []byte(step.text),
-			Prune:    step.prune,
-		})
+		request := requests.Services(step.text)
+		request.DryRun = step.dryRun
+		change, err := f.applyOne(request)
 		must.OK(f.t, err)
-		if diff := cmp.Diff(step.want, actions(r)); diff != "" {
-			t.Errorf("changes (-want +got):\n%s", diff)
+		if stored := len(f.sets("west-1")); change.GetAction() != step.want || stored != step.stored {
+			t.Errorf("expected %s and %d sets, found %v and %d", step.want, step.stored, change, stored)
 		}
 	}
 
-	// The remaining service can be deleted, but only once.
-	if _, err := f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/catalog"}); err != nil ||
-		len(f.sets("west-1")) != 0 {
-		t.Errorf("expected nothing left, found %v and %v", f.sets("west-1"), err)
+	// A service can be deleted, but only once.
+	if err := f.deleteObject(kinds.KindStaticService, "shop/catalog"); err != nil || len(f.sets("west-1")) != 1 {
+		t.Errorf("expected one service to remain, found %v and %v", f.sets("west-1"), err)
 	}
-	_, err = f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/catalog"})
-	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
-}
-
-// An accidentally empty document must not delete all services. Only an explicit "services: []" does.
-func TestPruneAllRequiresEmptyList(t *testing.T) {
-	f := newFixture(t)
-	f.apply(checkoutDocument)
-	prune := func(text string) (*pb.ApplyServicesResponse, error) {
-		return f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(text), Prune: true})
-	}
-	for _, blank := range []string{"", "\n", "# all of it\n", "---\n", "{}", "services:\n"} {
-		if _, err := prune(blank); err == nil || !strings.Contains(err.Error(), "services: []") {
-			t.Errorf("%q: expected to be told how to delete all, found %v", blank, err)
-		}
-	}
-	// A document with only client networks is valid, but says nothing about services, so none is pruned.
-	r, err := prune("clients: [{prefix: 10.1.0.0/16}]")
-	must.OK(f.t, err)
-	if len(r.GetChanges()) != 0 || len(f.sets("west-1")) != 1 ||
-		!strings.Contains(strings.Join(r.GetWarnings(), " "), "nothing was changed") {
-		t.Errorf("clients alone changed %v and left %d services, with warnings %q", r.GetChanges(), len(f.sets("west-1")), r.GetWarnings())
-	}
-	if _, err := prune("services: []"); err != nil || len(f.sets("west-1")) != 0 {
-		t.Errorf("an empty list left %d services: %v", len(f.sets("west-1")), err)
-	}
+	expectRefusal(t, f.deleteObject(kinds.KindStaticService, "shop/catalog"), codes.NotFound, "NOT_FOUND")
 }
 
 func TestApplyServicesValidation(t *testing.T) {
@@ -355,21 +309,21 @@ func TestApplyServicesValidation(t *testing.T) {
 		Source:  "file",
 		Upserts: []catalog.EndpointSet{endpointSet("west-1", "file", "checkout", "10.1.0.9")},
 	})
-	_, err := f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte(checkoutDocument)})
+	request := requests.Services(checkoutDocument)
+	_, err := f.applyOne(request)
 	expectRefusal(t, err, codes.FailedPrecondition, "SOURCE_TAKEN")
-	_, err = f.server.DeleteService(f.localContext(), &pb.DeleteServiceRequest{Service: "shop/checkout"})
-	expectRefusal(t, err, codes.FailedPrecondition, "SOURCE_TAKEN")
+	expectRefusal(t, f.deleteObject(kinds.KindStaticService, "shop/checkout"), codes.NotFound, "NOT_FOUND")
 
 	// The cluster must be a known cluster of this region.
-	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "eu-1", Document: []byte(checkoutDocument)})
+	request.Objects[0].Cluster = "eu-1"
+	_, err = f.applyOne(request)
 	expectRefusal(t, err, codes.FailedPrecondition, "OTHER_REGION")
-	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Cluster: "west-2", Document: []byte(checkoutDocument)})
+	request.Objects[0].Cluster = "west-2"
+	_, err = f.applyOne(request)
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 
-	// The document must be valid, and at most 4 MiB.
-	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: []byte("services: [{}]")})
-	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
-	_, err = f.server.ApplyServices(f.localContext(), &pb.ApplyServicesRequest{Document: bytes.Repeat([]byte(" "), 4<<20+1)})
+	// The agent never reads a file of its own for a caller.
+	_, err = f.applyOne(requests.Object(kinds.KindStaticService, "shop/cart", `{"ports":[{"port":443}],"check":{"https":{"caFile":"ca.pem"}}}`))
 	expectRefusal(t, err, codes.InvalidArgument, "INVALID")
 }
 
@@ -377,9 +331,11 @@ func TestApplyServicesValidation(t *testing.T) {
 // unknown region mars.
 func TestApplyPolicyIsIdempotentAndWarnsOfUnknownNames(t *testing.T) {
 	f := newFixture(t)
-	apply := func(spec string, dry bool) *pb.ApplyPolicyResponse {
+	apply := func(spec string, dry bool) *kindspb.Change {
 		t.Helper()
-		r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "shop/checkout", Spec: []byte(spec), DryRun: dry})
+		request := requests.Policy("shop/checkout", spec)
+		request.DryRun = dry
+		r, err := f.applyOne(request)
 		must.OK(f.t, err)
 		return r
 	}
@@ -398,14 +354,14 @@ func TestApplyPolicyIsIdempotentAndWarnsOfUnknownNames(t *testing.T) {
 			t.Errorf("%s: expected %s and %d warnings, found %v", step.spec, step.want, step.warnings, r)
 		}
 	}
-	list, err := f.server.ListPolicies(f.localContext(), nil)
+	stored, err := f.getObject(kinds.KindResolutionPolicy, "shop/checkout")
 	must.OK(f.t, err)
-	if len(list.GetPolicies()) != 1 || list.GetPolicies()[0].GetMeta().GetGeneration() != 2 {
-		t.Errorf("expected one policy that was written twice, found %v", list)
+	if stored.GetRevision().GetGeneration() != 2 {
+		t.Errorf("expected a policy that was written twice, found %v", stored)
 	}
-	_, err = f.server.DeletePolicy(f.localContext(), &pb.DeletePolicyRequest{Name: "shop/checkout"})
+	err = f.deleteObject(kinds.KindResolutionPolicy, "shop/checkout")
 	must.OK(f.t, err)
-	_, err = f.server.GetPolicy(f.localContext(), &pb.GetPolicyRequest{Name: "shop/checkout"})
+	_, err = f.getObject(kinds.KindResolutionPolicy, "shop/checkout")
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 }
 
@@ -424,9 +380,9 @@ func TestWriteSupersedesUnadoptedVersion(t *testing.T) {
 		Version: catalog.Version{Epoch: 1, Seq: 2},
 		Upserts: []catalog.Record{{Object: &remote}},
 	}, time.Now()))
-	r, err := f.server.ApplyPolicy(f.localContext(), &pb.ApplyPolicyRequest{Name: "default", Spec: []byte(`{"regionOrder":["us-west"]}`)})
+	r, err := f.applyPolicy("default", `{"regionOrder":["us-west"]}`)
 	must.OK(f.t, err)
-	if r.GetAction() != "changed" || r.GetPolicy().GetMeta().GetGeneration() != 8 {
+	if r.GetAction() != "changed" || f.storedObject(key).Version.Generation != 8 {
 		t.Errorf("expected generation 8, found %v", r)
 	}
 }

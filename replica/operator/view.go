@@ -21,7 +21,7 @@ import (
 func (s *Server) briefSnapshot(services []*catalog.Service, features ...feature.Snapshot) *diagnose.View {
 	v := &diagnose.View{
 		Now: s.Now(), Self: s.Self, Pods: diagnose.Pods(s.Pods), TrustDomain: s.TrustDomain, Zone: s.Zone, DNS: s.DNS,
-		Started: s.Started, WaitingFor: s.WaitingFor(), About: s.store().About(), Stats: s.Raft.Stats(), RaftErrors: s.Raft.Health(),
+		Started: s.Started, WaitingFor: s.WaitingFor(), About: s.Store().About(), Stats: s.Raft.Stats(), RaftErrors: s.Raft.Health(),
 		Conditions: s.Catalog.Conditions(), Services: services, KnownRegions: s.Known.Regions(),
 	}
 	v.Features = append(features, s.snapshotFeatures()...)
@@ -42,10 +42,10 @@ func (s *Server) snapshot() *diagnose.View {
 	}
 	v.CacheError = s.CacheError()
 	v.Refusals = s.Catalog.Refusals() // the exports that export rules refuse
-	v.Objects = s.store().All()
+	v.Objects = s.Store().All()
 	v.Trust = s.Trust.List()
 	v.Usage = limits.Measure(s.Catalog, v.KnownRegions)
-	v.RegionTrust = corekinds.RegionTrust{Store: s.store()}.ByRegion()
+	v.RegionTrust = corekinds.RegionTrust{Store: s.Store()}.ByRegion()
 	v.UnsignedCopies = s.Catalog.UnsignedCopies()
 	s.addOptionalParts(v)
 	foreign := s.Known.ForeignObjects()

@@ -60,7 +60,7 @@ func (j *lifeJudge) write(names ...string) error {
 		text += fmt.Sprintf("- {name: shop/%s, ports: [{name: http, port: 80}], endpoints: [{address: 10.200.%d.%d}]}\n",
 			name, generation/256, generation%256)
 	}
-	if err := j.w.Pipe(text, "services", "apply", "-", "--socket", j.writer.Sock).Failure(); err != nil {
+	if err := j.w.Pipe(text, "apply", "-", "--socket", j.writer.Sock).Failure(); err != nil {
 		return err
 	}
 	j.mu.Lock()

@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/envoy"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // What federator is called in a cluster.
@@ -210,10 +211,10 @@ func (f *federation) form(ctx context.Context, lifetime certificates) error {
 	// Returning capacity takes its share back in a second, for the tests do not look at
 	// how.
 	policy := filepath.Join(f.dir, "policy.yaml")
-	if err := os.WriteFile(policy, []byte("kind: Policy\nname: default\nspec: {ramp: 1s}\n"), 0o600); err != nil {
+	if err := os.WriteFile(policy, []byte(requests.PolicyDocument("default", "{ramp: 1s}")), 0o600); err != nil {
 		return err
 	}
-	if _, err := f.federator(ctx, "policy", "apply", "-f", policy, "--context", f.clusters[0].context); err != nil {
+	if _, err := f.federator(ctx, "apply", "-f", policy, "--context", f.clusters[0].context); err != nil {
 		return err
 	}
 	if err := f.quiet(ctx); err != nil {

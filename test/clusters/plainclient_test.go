@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // In these tests a pod without a sidecar calls a Deployment by its Service's own name and by its clusterset name, while
@@ -83,8 +84,8 @@ func openHomeAndAbroad(t *testing.T) *federation {
 	s.succeeds("is linked", "join --install --context abroad --to home --replicas 1")
 	must.OK(t, f.each(t.Context(), f.equip))
 	policy := filepath.Join(f.dir, "policy.yaml")
-	must.OK(t, os.WriteFile(policy, []byte("kind: Policy\nname: default\nspec: {ramp: 1s}\n"), 0o600))
-	s.succeeds("", "policy apply --context home -f "+policy)
+	must.OK(t, os.WriteFile(policy, []byte(requests.PolicyDocument("default", "{ramp: 1s}")), 0o600))
+	s.succeeds("", "apply --context home -f "+policy)
 	return f
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/proxyrules"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // The Deployments of each cluster of a provider. All but plainCaller have sidecars.
@@ -41,8 +42,8 @@ const portableDeployment = `{apiVersion: apps/v1, kind: Deployment, metadata: {n
 // cluster with two nodes, the callers are on one and the server on the other.
 func (h hosted) startApplications() {
 	policy := filepath.Join(h.dir, "policy.yaml")
-	must.OK(h.T, os.WriteFile(policy, []byte("kind: Policy\nname: default\nspec: {ramp: 1s}\n"), 0o600))
-	h.command(h.clusters[0], "policy", "apply", "-f", policy)
+	must.OK(h.T, os.WriteFile(policy, []byte(requests.PolicyDocument("default", "{ramp: 1s}")), 0o600))
+	h.command(h.clusters[0], "apply", "-f", policy)
 	for _, c := range h.clusters {
 		c.injectedSpace(h.T, h.namespace)
 		nodes := c.real.NodeNames()
@@ -97,9 +98,10 @@ func (h hosted) callAndFailOver() {
 // shareTrafficBetweenNetworks gives both clusters half of the traffic, so that an import would list a pod and a lane.
 func (h hosted) shareTrafficBetweenNetworks() {
 	policy := filepath.Join(h.dir, "weights.yaml")
-	text := fmt.Sprintf("kind: Policy\nname: %s/%s\nspec: {weights: {%s: 1, %s: 1}}\n", h.namespace, webServer, h.clusters[0].name, h.clusters[1].name)
+	spec := fmt.Sprintf("{weights: [{place: %s, weight: 1}, {place: %s, weight: 1}]}", h.clusters[0].name, h.clusters[1].name)
+	text := requests.PolicyDocument(h.namespace+"/"+webServer, spec)
 	must.OK(h.T, os.WriteFile(policy, []byte(text), 0o600))
-	h.command(h.clusters[0], "policy", "apply", "-f", policy)
+	h.command(h.clusters[0], "apply", "-f", policy)
 	for _, c := range h.clusters {
 		eventually(h.T, time.Minute, "the import in "+c.name+" to follow the weights", func(ctx context.Context) error {
 			i, err := c.MCS.MulticlusterV1beta1().ServiceImports(h.namespace).Get(ctx, webServer, metav1.GetOptions{})
@@ -110,7 +112,7 @@ func (h hosted) shareTrafficBetweenNetworks() {
 		})
 		h.proxiesLeadTo(c, h.clusters...)
 	}
-	h.command(h.clusters[0], "policy", "delete", h.namespace+"/"+webServer)
+	h.command(h.clusters[0], "delete", "policy", h.namespace+"/"+webServer)
 }
 
 // proxiesLeadTo applies the rules of the provider's proxies and of Envoy Gateway to a cluster's import. It waits until each

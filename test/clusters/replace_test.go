@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 const (
@@ -92,8 +93,8 @@ func (r *sharedRegion) installOldRelease(c *cluster) {
 	s.succeeds("runs as region", "install --context west-1 --region us-west --cluster west-1 --image "+oldImage+
 		" --sidecars --sidecar-envoy-image "+envoyImage+" --trust-domain "+trustDomain+" --recovery-key-file "+r.dir+"/recovery.key")
 	policy := filepath.Join(r.dir, "policy.yaml")
-	must.OK(r.T, os.WriteFile(policy, []byte("kind: Policy\nname: default\nspec: {ramp: 1s}\n"), 0o600))
-	s.succeeds("", "policy apply --context west-1 -f "+policy)
+	must.OK(r.T, os.WriteFile(policy, []byte(requests.PolicyDocument("default", "{ramp: 1s}")), 0o600))
+	s.succeeds("", "apply --context west-1 -f "+policy)
 	r.populate(c)
 	s.succeeds("", "mtls require injected/web --force --context west-1")
 }
@@ -174,7 +175,7 @@ func (r *sharedRegion) remove(c, from *cluster) {
 	r.until(c, "the workloads to be deleted", c.noNamespaceTerminates)
 	r.succeeds("nothing to do", command+" --yes")
 	r.awaitCleanCheck(from)
-	if out, err := r.commandLine("policy list --context " + from.context); err != nil || strings.Contains(out, "plain/other") {
+	if out, err := r.commandLine("get policies --context " + from.context); err != nil || strings.Contains(out, "plain/other") {
 		r.Errorf("the policy of %s has outlived its cluster: %v", c.name, err)
 	}
 	r.succeeds("injected/web", "mtls list --context "+from.context)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // startIngressWithShortCertificates shortens the lifetime of workload certificates before the ingress controller gets
@@ -76,8 +77,9 @@ func podsCallWhileEveryKeyRotates(t *testing.T, f *federation) {
 		m.losing(0, "new connections of old and new pods to "+serving, func() {
 			for _, service := range m.services {
 				file := filepath.Join(t.TempDir(), "policy.yaml")
-				must.OK(t, os.WriteFile(file, fmt.Appendf(nil, "{kind: Policy, name: rotation/%s, spec: {failoverRegions: [%s], ramp: 1s}}", service, serving), 0o600))
-				m.command(west, "policy", "apply", "-f", file)
+				policy := requests.PolicyDocument("rotation/"+service, "{failoverRegions: ["+serving+"], ramp: 1s}")
+				must.OK(t, os.WriteFile(file, []byte(policy), 0o600))
+				m.command(west, "apply", "-f", file)
 			}
 			m.reach(map[string]string{"us-west": serving, "eu-central": serving, "asia-east": serving})
 		})

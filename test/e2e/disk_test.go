@@ -43,7 +43,7 @@ func TestAFullDiskIsNamedStopsNoLookupAndLosesNothing(t *testing.T) {
 	refused := false
 	for i := 0; i < 20 && !refused; i++ {
 		document := manyEndpoints(fmt.Sprintf("shop/large-%d", i), 400)
-		refused = f.Pipe(document, "services", "apply", "-f", "-", "--socket", west.Sock, "--timeout", "3s").Code != 0
+		refused = f.Pipe(document, "apply", "-f", "-", "--socket", west.Sock, "--timeout", "3s").Code != 0
 	}
 	if !refused {
 		t.Error("expected a write to be refused while the disk is full")

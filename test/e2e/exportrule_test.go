@@ -15,17 +15,19 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 const (
 	payments = "payments/api"
-	// ownPayments lets west alone export payments, and everybody the rest.
-	ownPayments = "kind: ExportRule\nname: payments\nspec: {services: [payments/*], clusters: [region:west]}\n"
 )
+
+// ownPayments lets west alone export payments, and everybody the rest.
+var ownPayments = requests.Document("ExportRule", "payments", "{services: [payments/*], clusters: [region:west]}")
 
 // applyRules writes the export rules of a document.
 func applyRules(f *fleet.Fleet, r *fleet.Replica, document string, flags ...string) fleet.Result {
-	return f.Pipe(document, append([]string{"export-rule", "apply", "-f", "-", "--socket", r.Sock}, flags...)...)
+	return f.Pipe(document, append([]string{"apply", "-f", "-", "--socket", r.Sock}, flags...)...)
 }
 
 // isHijacked is nil if clients of every region's DNS get payments of east, by the
@@ -66,7 +68,7 @@ func TestAHijackOfAServiceIsStoppedByAnExportRuleInEveryRegion(t *testing.T) {
 
 	// The operator looks first, is stopped, and says that it is meant.
 	dry := applyRules(f, west, ownPayments, "--dry-run").OK(t)
-	if !strings.Contains(dry.Out, "taken away  payments/api  east-1   east    2") {
+	if !strings.Contains(dry.Out, "cluster east-1 may no longer export payments/api") {
 		t.Errorf("expected the dry run to name what it takes away, found\n%s", dry.Out)
 	}
 	applyRules(f, west, ownPayments).Fails(t, 1, "payments/api of cluster east-1", "--force")
@@ -87,7 +89,7 @@ func TestAHijackOfAServiceIsStoppedByAnExportRuleInEveryRegion(t *testing.T) {
 	east.Start()
 	east.Ready()
 	other := "services:\n- name: payments/other\n  ports: [{name: http, port: 80}]\n  endpoints: [{address: 10.9.9.9}]\n"
-	if result := f.Pipe(other, "services", "apply", "-f", "-", "--socket", east.Sock).OK(t); !strings.Contains(result.Out, "refused by export rule payments") {
+	if result := f.Pipe(other, "apply", "-f", "-", "--socket", east.Sock).OK(t); !strings.Contains(result.Out, "refused by export rule payments") {
 		t.Errorf("expected the apply to warn, found %s", result.Out)
 	}
 	f.Serve("east", fleet.ServicesFile(payments, wrong[:1]...))
@@ -97,13 +99,13 @@ func TestAHijackOfAServiceIsStoppedByAnExportRuleInEveryRegion(t *testing.T) {
 	if err := isRight(all, right); err != nil {
 		t.Error(err)
 	}
-	east.CLI("services", "delete", "payments/other").OK(t) // what is refused can be deleted
+	east.CLI("delete", "staticservice", "payments/other").OK(t) // what is refused can be deleted
 	for _, r := range all {
 		await.Until(f, 10*time.Second, r.String()+" to forget it", func() error { return saysRefused(r, 1) })
 	}
 
 	// The rule goes, in the other region, and what it refused is back, as it is now.
-	east.CLI("export-rule", "delete", "payments").OK(t)
+	east.CLI("delete", "exportrule", "payments").OK(t)
 	await.Until(f, 40*time.Second, "the export of east to be back", func() error { return isHijacked(all, wrong[:1]) })
 	for _, r := range all {
 		await.Until(f, 10*time.Second, r.String()+" to say so", func() error { return saysRefused(r, 0) })

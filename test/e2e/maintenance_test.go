@@ -43,7 +43,7 @@ func TestMaintenanceOutlastsPanicModeAndARestart(t *testing.T) {
 	east.CLI("maintenance", "start", out, "--reason", "new disk").OK(t)
 	answers("the machine to leave DNS", other)
 	audited(t, east, "", "maintenance", "new disk", east.Name)
-	prints(west, "new disk", "maintenance", "list")
+	prints(west, "new disk", "get", "maintenance")
 	prints(west, "draining maintenance", "endpoints", payments)
 	prints(west, "is in maintenance since", "resolve", payments)
 
@@ -63,7 +63,7 @@ func TestMaintenanceOutlastsPanicModeAndARestart(t *testing.T) {
 
 	west.CLI("maintenance", "start", other, "--service", payments, "--reason", "heap dump", "--for", "1s").OK(t)
 	await.Until(f, time.Minute, "the expired entry to be deleted", func() error {
-		if list := west.CLI("maintenance", "list").OK(t).Out; strings.Contains(list, "heap dump") {
+		if list := west.CLI("get", "maintenance").OK(t).Out; strings.Contains(list, "heap dump") {
 			return errors.New(list)
 		}
 		return nil

@@ -113,7 +113,7 @@ func TestOtherUsersAreRefusedOnTheSocket(t *testing.T) {
 	if err := os.WriteFile(binary, b, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"--reuid=65534", "--regid=65534", "--clear-groups", binary, "policy", "list", "--socket", west.Sock}
+	args := []string{"--reuid=65534", "--regid=65534", "--clear-groups", binary, "get", "policies", "--socket", west.Sock}
 	for _, mode := range []os.FileMode{0o600, 0o666} {
 		if err := os.Chmod(west.Sock, mode); err != nil {
 			t.Fatal(err)
@@ -170,8 +170,8 @@ func TestEveryCommandThatReadsSpeaksJSONAndCheckSpeaksByItsExitCode(t *testing.T
 		{&pb.EndpointsResponse{}, "endpoints shop/checkout"},
 		{&pb.ResolveResponse{}, "resolve shop/checkout --from east/a"},
 		{&pb.ListAuditResponse{}, "audit"},
-		{&pb.ListPoliciesResponse{}, "policy list"},
-		{nil, "policy get default"},
+		{nil, "get policies"},
+		{nil, "get policy default"},
 		{&evacuationpb.ListResponse{}, "evacuate"},
 		{&pb.ListTokensResponse{}, "token list"},
 		{&pb.ListOperatorsResponse{}, "operator list"},

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/evacuationpb"
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
 )
@@ -35,13 +33,11 @@ func three(f *fleet.Fleet, n int) (west, east, south *fleet.Replica, endpoints m
 
 // policyIs checks the JSON of a policy as a replica has it.
 func policyIs(r *fleet.Replica, name, spec string) error {
-	return r.Call(func(ctx context.Context, c pb.OperatorClient) error {
-		found, err := c.GetPolicy(ctx, &pb.GetPolicyRequest{Name: name})
-		if err == nil && string(found.GetSpec()) != spec {
-			err = fmt.Errorf("%s: expected the policy %s, found %s", r, spec, found.GetSpec())
-		}
-		return err
-	})
+	found, err := r.Policy(name)
+	if err == nil && found != spec {
+		err = fmt.Errorf("%s: expected the policy %s, found %s", r, spec, found)
+	}
+	return err
 }
 
 func TestTheLastWriterOfAPolicyWinsInEveryRegionAndADeleteReachesAll(t *testing.T) {
@@ -79,11 +75,11 @@ func TestTheLastWriterOfAPolicyWinsInEveryRegionAndADeleteReachesAll(t *testing.
 		return errors.Join(errs...)
 	})
 
-	south.CLI("policy", "delete", "default").OK(t)
+	south.CLI("delete", "policy", "default").OK(t)
 	for _, r := range all {
 		await.Until(f, 10*time.Second, r.String()+" to forget the policy", func() error { return policiesAre(r) })
 	}
-	south.CLI("policy", "get", "default").Fails(t, 1, "default")
+	south.CLI("get", "policy", "default").Fails(t, 1, "default")
 	apply(f, east, "default", "west").OK(t) // a deleted one can be written again
 	agree(`{"regionOrder":["west"]}`)
 }

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -13,12 +12,13 @@ import (
 	"github.com/federator/federator/internal/host/cpuwait"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // apply writes a policy for a service of that name, over the CLI of a replica.
 func apply(f *fleet.Fleet, r *fleet.Replica, name string, order ...string) fleet.Result {
-	document := fmt.Sprintf("kind: Policy\nname: %s\nspec: {regionOrder: [%s]}\n", name, joined(order))
-	return f.Pipe(document, "policy", "apply", "-f", "-", "--socket", r.Sock, "--timeout", "5s")
+	document := requests.PolicyDocument(name, "{regionOrder: ["+joined(order)+"]}")
+	return f.Pipe(document, "apply", "-f", "-", "--socket", r.Sock, "--timeout", "5s")
 }
 
 func joined(words []string) string {
@@ -32,21 +32,8 @@ func joined(words []string) string {
 	return text
 }
 
-// policies are the names of those that a replica lists.
-func policies(r *fleet.Replica) ([]string, error) {
-	var list pb.ListPoliciesResponse
-	if err := r.Ask(&list, "policy", "list"); err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, p := range list.GetPolicies() {
-		names = append(names, p.GetName())
-	}
-	return names, nil
-}
-
 func policiesAre(r *fleet.Replica, want ...string) error {
-	found, err := policies(r)
+	found, err := r.Policies()
 	if err == nil && !slices.Equal(found, want) {
 		err = fmt.Errorf("%s: expected the policies %v, found %v", r, want, found)
 	}
@@ -87,7 +74,7 @@ func writesBack(f *fleet.Fleet, policy string, endpoints []*fleet.Endpoint) cpuw
 	f.AnswersAll(10*time.Second, others, checkout, "west", endpoints...)
 	known := func(r *fleet.Replica) func() error {
 		return func() error {
-			found, err := policies(r)
+			found, err := r.Policies()
 			if err == nil && !slices.Contains(found, policy) {
 				err = fmt.Errorf("%s: expected the policy %s, found %v", r, policy, found)
 			}
@@ -98,10 +85,7 @@ func writesBack(f *fleet.Fleet, policy string, endpoints []*fleet.Endpoint) cpuw
 	began := time.Now()
 	leader.Kill()
 	await.Until(f, 10*time.Second, "a write to succeed again", func() error {
-		return others[0].Call(func(ctx context.Context, agent pb.OperatorClient) error {
-			_, err := agent.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: policy, Spec: []byte(`{"regionOrder":["west"]}`)})
-			return err
-		})
+		return others[0].Apply(requests.Policy(policy, `{"regionOrder":["west"]}`))
 	})
 	took := time.Since(began)
 	await.Until(f, 5*time.Second, "the write to be seen at the other replica", known(others[1]))

@@ -36,7 +36,7 @@ func TestTheAuthorityRegionIsRestoredFromABackupOnANewMachine(t *testing.T) {
 func restored(f *fleet.Fleet, lost, watcher *fleet.Replica) *fleet.Replica {
 	f.Helper()
 	durable := f.Endpoints(1)
-	f.Pipe(fleet.ServicesFile("shop/durable", durable...), "services", "apply", "-f", "-", "--socket", lost.Sock).OK(f)
+	f.Pipe(fleet.ServicesFile("shop/durable", durable...), "apply", "-f", "-", "--socket", lost.Sock).OK(f)
 	f.AnswersAll(15*time.Second, f.Replicas(""), "shop/durable", lost.Region, durable...)
 	apply(f, watcher, "shop/durable", watcher.Region).OK(f)
 	key, err := identity.NewSealKey()
@@ -87,7 +87,7 @@ func restored(f *fleet.Fleet, lost, watcher *fleet.Replica) *fleet.Replica {
 	f.AnswersAll(15*time.Second, []*fleet.Replica{again, watcher}, "shop/durable", lost.Region, durable...)
 	await.Until(f, 10*time.Second, "the policies to be refilled", func() error { return policiesAre(again, "shop/durable") })
 	more := f.Endpoints(2)
-	f.Pipe(fleet.ServicesFile("shop/durable", more...), "services", "apply", "-f", "-", "--socket", again.Sock).OK(f)
+	f.Pipe(fleet.ServicesFile("shop/durable", more...), "apply", "-f", "-", "--socket", again.Sock).OK(f)
 	f.AnswersAll(15*time.Second, []*fleet.Replica{again, watcher}, "shop/durable", lost.Region, more...)
 	f.Join(again, lost.Region, lost.Region+"-7")
 	return again

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 func TestARegionThatStartsCutOffFromAllOthersAnswersForAllOfThem(t *testing.T) {
@@ -73,7 +74,7 @@ func TestARegionThatStartsCutOffFromAllOthersAnswersForAllOfThem(t *testing.T) {
 	all[1].Ready()
 	answersForAll(5*time.Second, all[1])
 	// The agent gives up long before the command does, and then says why.
-	f.Pipe("kind: Policy\nname: default\nspec: {regionOrder: [west]}\n", "policy", "apply", "-f", "-", "--socket", all[1].Sock).Fails(t, 1, "majority of its voters")
+	f.Pipe(requests.PolicyDocument("default", "{regionOrder: [west]}"), "apply", "-f", "-", "--socket", all[1].Sock).Fails(t, 1, "majority of its voters")
 	problems, err := all[1].Problems()
 	if err != nil || problems["quorum-lost"] == nil {
 		t.Errorf("expected check to find quorum-lost, found %v, %v", problems, err)

@@ -64,6 +64,6 @@ func TestAServiceOverTLSIsHealthyWhileItsCertificateIsAsExpected(t *testing.T) {
 		return nil
 	})
 	// The files that an applied document names are those of whoever applies it.
-	west.CLI("services", "apply", "-f", f.Write("more.yaml", services("shop/more", "example.com"))).OK(f)
+	west.CLI("apply", "-f", f.Write("more.yaml", services("shop/more", "example.com"))).OK(f)
 	health("shop/more", "healthy")
 }

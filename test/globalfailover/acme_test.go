@@ -27,6 +27,7 @@ import (
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/manual"
+	"github.com/federator/federator/test/support/requests"
 )
 
 const challengeName = "_acme-challenge." + host + "."
@@ -162,7 +163,7 @@ func (w *issuing) rights() {
 	})
 	w.awaitValues(first, `"a"`)
 	w.Must(w.answer("bank.app.example.com.", dns.TypeCAA))
-	w.Apply("{kind: ExportRule, name: bank, spec: {services: [federator-public/first-dot-bank], clusters: []}}")
+	w.Apply(requests.Document("ExportRule", "bank", "{services: [federator-public/first-dot-bank], clusters: []}"))
 	w.Await("the rule to refuse the update", func() error {
 		if out := w.nsupdate(w.central, "hmac-sha256", bank, "add "+first+" 60 TXT b"); !strings.Contains(out, "REFUSED") {
 			return fmt.Errorf("found %q", out)

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/ingresstest"
+	"github.com/federator/federator/test/support/requests"
 )
 
 const httpsGateway = `
@@ -90,7 +91,7 @@ func newEdge(t *testing.T, fields ...string) *edge {
 		r.Start("--config", w.config)
 		r.Ready()
 	}
-	w.Apply("{kind: Policy, name: default, spec: {regionOrder: [us-west, eu-central, asia-east], ramp: 0s}}")
+	w.Apply(requests.PolicyDocument("default", "{regionOrder: [us-west, eu-central, asia-east], ramp: 0s}"))
 	w.Apply(fmt.Sprintf(httpsGateway, ""))
 	for _, r := range w.regions() {
 		w.install(r, w.validCertificate())

@@ -88,10 +88,10 @@ func (w *site) drill() {
 }
 
 func (w *site) refuseARegion() {
-	w.west.replicas[0].CLI("export-rule", "apply", "-f", w.Write("rules.yaml", w.sample("kind: ExportRule")), "--force").OK(w)
+	w.west.replicas[0].CLI("apply", "-f", w.Write("rules.yaml", w.sample("kind: ExportRule")), "--force").OK(w)
 	w.Await("the export rule to take effect", func() error { return w.east.answers(w.west.gateways...) })
 	for _, rule := range []string{"public-zone", "www"} {
-		w.west.replicas[0].CLI("export-rule", "delete", rule).OK(w)
+		w.west.replicas[0].CLI("delete", "exportrule", rule).OK(w)
 	}
 }
 

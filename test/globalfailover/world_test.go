@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/manual"
+	"github.com/federator/federator/test/support/requests"
 )
 
 const host = "www.app.example.com"
@@ -73,7 +74,7 @@ func newSite(t *testing.T) *site {
 			replica.Ready()
 		}
 	}
-	w.Apply("{kind: Policy, name: default, spec: {regionOrder: [us-west, eu-central, asia-east], ramp: 0s}}")
+	w.Apply(requests.PolicyDocument("default", "{regionOrder: [us-west, eu-central, asia-east], ramp: 0s}"))
 	w.Apply(w.sample("kind: Gateway"))
 	for _, r := range w.regions() {
 		for range 2 {

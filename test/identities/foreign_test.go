@@ -110,7 +110,7 @@ func TestTwoFederationsTrustEachOtherThroughRotationsAndAbsences(t *testing.T) {
 	s.federate(acme, partner, "partner.example", theirs)
 	s.Await("both to trust each other again", speak)
 
-	acme.CLI("trust-domain", "delete", "partner.example").OK(t)
+	acme.CLI("delete", "trustdomain", "partner.example").OK(t)
 	s.fails("no X.509 bundle", speak)
 }
 

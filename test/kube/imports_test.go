@@ -23,13 +23,15 @@ import (
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 const (
 	checkout = "checkout.shop.svc.clusterset.local."
 	srv      = "_http._tcp." + checkout
-	ownShop  = "kind: ExportRule\nname: shops\nspec: {services: [shop/*], clusters: [region:eu-central]}\n"
 )
+
+var ownShop = requests.Document("ExportRule", "shops", "{services: [shop/*], clusters: [region:eu-central]}")
 
 // The steps of one story: each finds what the one before it left.
 func TestImportsOfTwoRealClusters(t *testing.T) {
@@ -108,12 +110,12 @@ func (s *testbed) toZero(pod netip.Addr, ip string) {
 // service is reached afterwards.
 func (s *testbed) refused(pod netip.Addr) string {
 	eu := s.Replicas("eu-central")[0]
-	s.Pipe(ownShop, "export-rule", "apply", "-f", "-", "--force", "--socket", eu.Sock).OK(s)
+	s.Pipe(ownShop, "apply", "-f", "-", "--force", "--socket", eu.Sock).OK(s)
 	s.says("us-west", "checkout", "Ready=False ExportRefused")
 	s.gone("eu-central", "checkout")
 	s.gone("us-west", "checkout")
 	s.answers(eu, pod, checkout, dns.TypeA)
-	eu.CLI("export-rule", "delete", "shops", "--force").OK(s)
+	eu.CLI("delete", "exportrule", "shops", "--force").OK(s)
 	s.says("us-west", "checkout", "Ready=True Exported")
 	ip := s.imported("eu-central", "checkout", "us-west-1")
 	s.answers(eu, pod, checkout, dns.TypeA, "A "+ip)

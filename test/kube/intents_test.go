@@ -39,7 +39,7 @@ func (s *testbed) intents() {
 	})
 	eu := s.Replicas("eu-central")[0]
 	s.Until(soon, "the other region to list it", func() error {
-		if out := eu.CLI("policy", "list").OK(s).Out; !strings.Contains(out, "us-west-1") || !strings.Contains(out, "shop/nearest") || !strings.Contains(out, "in force") {
+		if out := eu.CLI("get", "policies").OK(s).Out; !strings.Contains(out, "us-west-1") || !strings.Contains(out, "shop/checkout") || !strings.Contains(out, "Accepted") {
 			return fmt.Errorf("found %s", out)
 		}
 		return nil
@@ -59,7 +59,7 @@ func (s *testbed) intents() {
 	s.told("us-west", shop, "ResolutionPolicy InForce", "Drill Unsafe")
 	must.OK(s, own.ResolutionPolicies(shop).Delete(context.Background(), "nearest", metav1.DeleteOptions{}))
 	s.Until(soon, "the policy to be gone from the other region", func() error {
-		if out := eu.CLI("policy", "list").OK(s).Out; strings.Contains(out, "shop/nearest") {
+		if out := eu.CLI("get", "policies").OK(s).Out; strings.Contains(out, "shop/checkout") {
 			return fmt.Errorf("found %s", out)
 		}
 		return nil

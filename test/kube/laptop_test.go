@@ -28,6 +28,7 @@ import (
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // noAgent is how a command ends that has reached no agent.
@@ -203,7 +204,7 @@ func founded(c command, dir string) {
 	if out, _ := c.run(0, "", "status", "--context", "us-west"); !strings.Contains(out, "federator-0 of us-west, cluster us-west") {
 		t.Errorf("found %s", out)
 	}
-	c.run(0, "kind: Policy\nname: default\nspec: {regionOrder: [us-west]}\n", "policy", "apply", "-f", "-", "--context", "us-west")
+	c.run(0, requests.PolicyDocument("default", "{regionOrder: [us-west]}"), "apply", "-f", "-", "--context", "us-west")
 	backup := filepath.Join(dir, "backup")
 	c.run(0, "", "backup", backup, "--context", "us-west")
 	if info, err := os.Stat(backup); err != nil || info.Size() == 0 {
@@ -262,7 +263,7 @@ func linkedAndParted(c command) {
 		return onlyDNSIsMissing && strings.Contains(out, "context eu-central: region eu-central (few-replicas)")
 	}, "check", "--context", "us-west", "--context", "eu-central")
 	services := "services:\n  - name: shop/till\n    ports: [{port: 80}]\n    endpoints: [{address: 10.9.9.9}]\n"
-	c.run(0, services, "services", "apply", "-f", "-", "--context", "eu-central")
+	c.run(0, services, "apply", "-f", "-", "--context", "eu-central")
 
 	part := []string{"unlink", "--context", "eu-central", "--from", "us-west", "--uninstall", "--drain", "2s"}
 	c.until(0, func(out, errOut string) bool {

@@ -51,7 +51,7 @@ func TestAPodGetsTheClustersetIPOrNoAddress(t *testing.T) {
 	// The cluster lacks the namespace of a service.
 	const ledger = "ledger.bank.svc.clusterset.local."
 	services := "services: [{name: bank/ledger, ports: [{name: http, port: 80}], endpoints: [{address: 10.0.0.2, ports: {http: 8080}}]}]"
-	r.CLI("services", "apply", s.Write("bank.yaml", services)).OK(t)
+	r.CLI("apply", s.Write("bank.yaml", services)).OK(t)
 	s.Until(late, "check to name the namespace", func() error {
 		neverGets(ledger, "10.0.0.2")
 		problems, err := r.Problems()

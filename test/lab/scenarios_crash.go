@@ -1,14 +1,13 @@
 package lab
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/lab/checker"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // replica is a shorter name for what is spoken of most.
@@ -147,27 +146,20 @@ func rolling(s *Stage) {
 }
 
 // policy is a policy in words; it changes nothing.
-func policy(name string) string { return "kind: Policy\nname: " + name + "\nspec: {ramp: 1s}\n" }
+func policy(name string) string { return requests.PolicyDocument(name, "{ramp: 1s}") }
 
 // ruledAs has a replica apply that policy.
 func (s *Stage) ruledAs(by *replica, name string) fleet.Result {
-	return s.Pipe(policy(name), "policy", "apply", "-f", "-", "--socket", by.Sock)
+	return s.Pipe(policy(name), "apply", "-f", "-", "--socket", by.Sock)
 }
 
 // accepts is nil if a replica has a write done.
-func accepts(r *replica) error {
-	return r.Call(func(ctx context.Context, agent pb.OperatorClient) error {
-		_, err := agent.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: "lab/accepts", Spec: []byte(`{"ramp":"1s"}`)})
-		return err
-	})
-}
+func accepts(r *replica) error { return r.Apply(requests.Policy("lab/accepts", `{"ramp":"1s"}`)) }
 
 // has is nil if a replica knows a policy.
 func has(r *replica, name string) error {
-	return r.Call(func(ctx context.Context, agent pb.OperatorClient) error {
-		_, err := agent.GetPolicy(ctx, &pb.GetPolicyRequest{Name: name})
-		return err
-	})
+	_, err := r.Policy(name)
+	return err
 }
 
 // manyEndpoints is a services file with one large service.

@@ -88,7 +88,7 @@ func (s *Stage) spoilLog(r *replica, words string, spoil func(path, mark string)
 		s.wakesOrSays(f, false)
 	}
 	s.Mend(f)
-	s.gone(s.Leader(r.Region), []string{"policy", "delete", mark})
+	s.gone(s.Leader(r.Region), []string{"delete", "policy", mark})
 	return covered
 }
 

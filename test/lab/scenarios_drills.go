@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // drillScenarios are about drills, on one world.
@@ -159,7 +160,7 @@ func drillMeetsFailure(s *Stage) {
 	region, coordinator := s.twoRegions()
 	third := s.Others(region, coordinator)[0]
 	from := pick(s, s.Live(coordinator))
-	defer s.gone(from, []string{"policy", "delete", everywhere})
+	defer s.gone(from, []string{"delete", "policy", everywhere})
 	s.ruled(from, "{safety: {minRegions: 2}}")
 	p := s.careful(from, region)
 	p.untilHeld(time.Second)
@@ -186,7 +187,7 @@ func drillMeetsFailure(s *Stage) {
 func (s *Stage) ruled(by *replica, spec string) {
 	s.Helper()
 	s.done("a policy of "+everywhere, func() fleet.Result {
-		return s.Pipe("kind: Policy\nname: "+everywhere+"\nspec: "+spec+"\n", "policy", "apply", "-f", "-", "--socket", by.Sock)
+		return s.Pipe(requests.PolicyDocument(everywhere, spec), "apply", "-f", "-", "--socket", by.Sock)
 	})
 	s.Until(patience, "the policy to be known", func() error { return everyone(s, func(r *replica) error { return has(r, everywhere) }) })
 }
@@ -354,8 +355,9 @@ func gated(s *Stage) {
 	p := s.ofOne(by, region, s.drillID(region))
 	gate, operator := s.anew("till"), s.anew("ada")
 	ada := filepath.Join(s.Dir, operator)
-	defer s.gone(by, []string{"policy", "delete", everywhere}, []string{"drill", "gate", "delete", gate}, []string{"operator", "delete", operator})
-	answer(func() fleet.Result { return by.CLI("drill", "gate", "create", gate, "--operators", operator) }).OK(s)
+	defer s.gone(by, []string{"delete", "policy", everywhere}, []string{"delete", "gate", gate}, []string{"operator", "delete", operator})
+	document := requests.Document("DrillGate", gate, "{operators: ["+operator+"]}")
+	answer(func() fleet.Result { return s.Pipe(document, "apply", "-f", "-", "--socket", by.Sock) }).OK(s)
 	answer(func() fleet.Result {
 		return by.CLI("operator", "create", operator, "--role", "operator", "--out", ada)
 	}).OK(s)

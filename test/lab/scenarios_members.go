@@ -255,7 +255,7 @@ func removed(s *Stage) {
 
 // applied has a replica apply a service with so many endpoints.
 func (s *Stage) applied(by *replica, service string, endpoints int) fleet.Result {
-	return s.Pipe(manyEndpoints(service, endpoints), "services", "apply", "-f", "-", "--socket", by.Sock)
+	return s.Pipe(manyEndpoints(service, endpoints), "apply", "-f", "-", "--socket", by.Sock)
 }
 
 // moveTo gives a replica the addresses of another one.

@@ -94,7 +94,7 @@ func slowLink(s *Stage) {
 	s.done("a large service in "+regions[0], func() fleet.Result { return s.applied(by, large, 3000) })
 	s.For(8 * time.Second)
 	s.Mend(f)
-	s.gone(by, []string{"services", "delete", large})
+	s.gone(by, []string{"delete", "staticservice", large})
 }
 
 func isolated(s *Stage) {
@@ -133,7 +133,7 @@ func partial(s *Stage) {
 	s.Note("write relayed by the third region in", time.Since(began))
 	s.For(7*time.Second - time.Since(began))
 	s.Mend(f)
-	s.gone(writer, []string{"policy", "delete", name})
+	s.gone(writer, []string{"delete", "policy", name})
 }
 
 func leaderApart(s *Stage) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // SlowScenarios are those played on [Wide] in the release check. They wait for the clock, and are no part of the table.
@@ -23,8 +24,10 @@ func scheduled(s *Stage) {
 	third := s.Others(region, coordinator)[0]
 	due := time.Now().UTC().Add(dueIn).Truncate(time.Minute).Add(time.Minute)
 	name := fmt.Sprintf("lab-%d", time.Since(s.story.began).Milliseconds())
-	s.Pipe(fmt.Sprintf("kind: DrillSchedule\nname: %s\nspec:\n  region: %s\n  at: [%q]\n  kind: evacuate\n  scope: {region: %s, service: %s}\n  shape: {ramp: 2s, hold: 90s, return: 2s}\n",
-		name, coordinator, due.Format("15:04"), region, everywhere), "drill", "schedule", "apply", "-f", "-", "--socket", s.Live(third)[0].Sock).OK(s)
+	const shape = "{ramp: 2s, hold: 90s, return: 2s}"
+	spec := fmt.Sprintf("{region: %s, at: [%q], kind: evacuate, scope: {region: %s, service: %s}, shape: %s}",
+		coordinator, due.Format("15:04"), region, everywhere, shape)
+	s.Pipe(requests.Document("DrillSchedule", name, spec), "apply", "-f", "-", "--socket", s.Live(third)[0].Sock).OK(s)
 	id := name + "-" + due.Format("20060102T1504")
 	s.story.Say("begin: schedule %s is due at %s", name, due.Format(time.TimeOnly))
 
@@ -55,7 +58,7 @@ func scheduled(s *Stage) {
 	}
 	manual.everywhere(drillEnded, "to be stopped", s.Live(""), endedAs("stopped"))
 	s.once(name, id)
-	s.gone(manual.by, []string{"drill", "schedule", "delete", name})
+	s.gone(manual.by, []string{"delete", "schedule", name})
 }
 
 // once expects that a schedule has begun this one drill.

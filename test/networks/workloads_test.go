@@ -41,19 +41,21 @@ func (w *site) servicesFile(r *region) string {
 
 // One unhealthy pod of three spills no traffic, and recovered pods get theirs at once.
 const policies = `
-kind: Policy
-name: default
+apiVersion: federator.dev/v1alpha1
+kind: ResolutionPolicy
+metadata: {name: default}
 spec: {regionOrder: [east, south], overprovisioningPercent: 200, ramp: 0s}
 ---
-kind: Policy
-name: shop/cart
-spec: {weights: {west: 20, east: 55, south: 25}, ramp: 0s}
+apiVersion: federator.dev/v1alpha1
+kind: ResolutionPolicy
+metadata: {name: cart, namespace: shop}
+spec: {weights: [{place: west, weight: 20}, {place: east, weight: 55}, {place: south, weight: 25}], ramp: 0s}
 `
 
 func cartWeights() percentages { return percentages{"west": 20, "east": 55, "south": 25} }
 
 func (w *site) applyPolicies() {
-	w.Admin(w.west.name, "policy", "apply", w.Write("policies.yaml", policies))
+	w.Admin(w.west.name, "apply", w.Write("policies.yaml", policies))
 	w.Admin(w.east.name, "mtls", "require", "shop/checkout", "--port", "grpc", "--allow", "shop/frontend")
 }
 

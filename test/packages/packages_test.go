@@ -103,15 +103,16 @@ func TestPackages(t *testing.T) {
 			echo 'services: [{name: shop/checkout, ports: [{port: 80}], endpoints: [{address: 192.0.2.1}]}]' >/etc/federator/services.yaml
 			echo 'dns: {ttl: 7s}' >>/etc/federator/config.yaml
 			start_agent
-			echo '{kind: Policy, name: kept/policy, spec: {regionOrder: [west]}}' | federator policy apply -
+			echo '{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {name: policy, namespace: kept},
+				spec: {regionOrder: [west]}}' | federator apply -
 		`), "federator dev", "federator 700")
 	})
 	t.Run("an upgrade keeps the configuration and the data", func(t *testing.T) {
 		expect(t, root.shell(t, "dpkg --compare-versions $(dpkg-query -Wf '${Version}' federator) lt "+newer+" && dpkg -i "+file(newer, ".deb")+`
 			cat /etc/federator/config.yaml
 			start_agent
-			eventually federator policy get kept/policy
-			federator policy list
+			eventually federator get policy kept/policy
+			federator get policies
 		`), "was not restarted", "ttl: 7s", "kept/policy")
 	})
 	t.Run("the installed program runs dev", func(t *testing.T) {

@@ -9,14 +9,14 @@ import (
 	"github.com/federator/federator/test/performance/result"
 )
 
-// editByCommand edits a service that is not in the services file with "services apply", and
+// editByCommand edits a service that is not in the services file with "apply", and
 // returns the time until DNS answers.
 func (a *Agent) editByCommand() time.Duration {
 	i := a.Services.Count
 	a.Services.Edit(i)
 	path := a.Fleet.Write(region+"/applied.yaml", a.Services.Document(i, i+1))
 	began := time.Now()
-	a.CLI("services", "apply", "-f", path).OK(a.Fleet)
+	a.CLI("apply", "-f", path).OK(a.Fleet)
 	return a.AwaitService(i).Sub(began)
 }
 
@@ -39,8 +39,8 @@ func TestPerformanceEdit(t *testing.T) {
 		edit       func(a *Agent, round int) time.Duration
 	}{
 		{"file", "in the services file", func(a *Agent, round int) time.Duration { return a.editFile(round * a.Services.Count / rounds) }},
-		{"command", "by `services apply`", func(a *Agent, _ int) time.Duration { return a.editByCommand() }},
-		{"call", "by the API call of `services apply`", func(a *Agent, _ int) time.Duration { return a.editByCall() }},
+		{"command", "by `apply`", func(a *Agent, _ int) time.Duration { return a.editByCommand() }},
+		{"call", "by the API call of `apply`", func(a *Agent, _ int) time.Duration { return a.editByCall() }},
 	} {
 		wait := large.ProfileCPU("edit-"+method.name, 10*time.Second)
 		value, baseline := interleave(rounds, large, small, func(a *Agent, round int) time.Duration {

@@ -3,15 +3,14 @@
 package performance
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/performance/result"
+	"github.com/federator/federator/test/support/requests"
 )
 
 const baselineEndpoints = 100
@@ -50,20 +49,11 @@ func writeSynced(path string, content []byte, mode os.FileMode) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-func (a *Agent) applyServices(document string) {
-	a.must(a.Call(func(ctx context.Context, agent pb.OperatorClient) error {
-		_, err := agent.ApplyServices(ctx, &pb.ApplyServicesRequest{Cluster: a.Cluster, Document: []byte(document)})
-		return err
-	}))
-}
+func (a *Agent) applyServices(document string) { a.must(a.Apply(requests.Services(document))) }
 
 // applyPolicy gives service i a policy.
 func (a *Agent) applyPolicy(i int) {
-	spec := fmt.Appendf(nil, `{"overprovisioningPercent":%d}`, 101+i%100)
-	a.must(a.Call(func(ctx context.Context, agent pb.OperatorClient) error {
-		_, err := agent.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: a.Services.Name(i), Spec: spec})
-		return err
-	}))
+	a.must(a.Apply(requests.Policy(a.Services.Name(i), fmt.Sprintf(`{"overprovisioningPercent":%d}`, 101+i%100))))
 }
 
 func (a *Agent) must(err error) {

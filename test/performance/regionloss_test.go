@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/test/performance/result"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 func TestPerformanceRegionLoss(t *testing.T) {
@@ -22,8 +23,8 @@ func TestPerformanceRegionLoss(t *testing.T) {
 	f.Serve("east", fleet.ServicesFile(service, first...))
 	f.Serve("south", fleet.ServicesFile(service, second...))
 	f.Grow(3, "west", "east", "south")
-	policy := f.Write("policy.yaml", "{kind: Policy, name: default, spec: {regionOrder: [east, south], ramp: 0s}}")
-	f.Replicas("west")[0].CLI("policy", "apply", "-f", policy).OK(t)
+	policy := f.Write("policy.yaml", requests.PolicyDocument("default", "{regionOrder: [east, south], ramp: 0s}"))
+	f.Replicas("west")[0].CLI("apply", "-f", policy).OK(t)
 	await := func(endpoints []*fleet.Endpoint) {
 		for _, r := range f.Replicas("west") {
 			f.Until(time.Minute, "west to change its answer", func() error {

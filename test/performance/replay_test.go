@@ -122,7 +122,7 @@ func (a *Agent) listsAreCurrent(policies int) error {
 		if len(tokens.GetTokens()) == 0 {
 			return errors.Join(errors.New("no token is listed"), err)
 		}
-		if _, err := agent.GetPolicy(ctx, &pb.GetPolicyRequest{Name: a.Services.Name(policies - 1)}); err != nil {
+		if _, err := a.Policy(a.Services.Name(policies - 1)); err != nil {
 			return err
 		}
 		namespace, _, _ := strings.Cut(a.Services.Name(a.Services.Count), "/")

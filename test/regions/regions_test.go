@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 func TestMain(m *testing.M) { world.Main(m) }
@@ -113,7 +114,7 @@ func (f *federation) start() {
 		f.Serve(region, strings.ReplaceAll(file, "interval: 200ms, timeout: 500ms", "interval: 2s, timeout: 1s"))
 	}
 	f.Grow(1, all...)
-	f.Admin("virginia", "policy", "apply", "-f", f.File("policy.yaml", "{kind: Policy, name: default, spec: {ramp: 0s}}"))
+	f.Admin("virginia", "apply", "-f", f.File("policy.yaml", requests.PolicyDocument("default", "{ramp: 0s}")))
 	f.Await("London to prefer São Paulo", func() error {
 		order, err := f.order("london")
 		if err == nil && order[1] != "sao-paulo" {

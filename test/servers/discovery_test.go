@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // discovery is a federation whose service shop/checkout has endpoints in two regions. The
@@ -46,8 +47,8 @@ func TestHAProxyNginxAndPrometheusFollowDNS(t *testing.T) {
 	d.reachesExactly("HAProxy", haproxy.url, d.near)
 	prometheus.scrapes(d.near)
 
-	policy := d.fleet.Write("policy.yaml", "kind: Policy\nname: shop/checkout\nspec: {weights: {us-west: 75, west: 25}}\n")
-	d.replica.CLI("policy", "apply", policy).OK(t)
+	policy := d.fleet.Write("policy.yaml", requests.PolicyDocument("shop/checkout", "{weights: [{place: us-west, weight: 75}, {place: west, weight: 25}]}"))
+	d.replica.CLI("apply", policy).OK(t)
 	await.Until(d, patience, "HAProxy to send a quarter of the requests to the other region", func() error {
 		counts, err := d.request(haproxy.url, 1000)
 		if n := counts[d.far[0]] + counts[d.far[1]] + counts[d.far[2]]; err != nil || n < 220 || n > 280 {
@@ -67,7 +68,7 @@ func newDiscovery(t *testing.T, near, far int) *discovery {
 	t.Cleanup(d.httpClient.CloseIdleConnections)
 	d.near, d.far = d.startEndpoints(near), d.startEndpoints(far)
 	d.export("us-west", d.near)
-	d.agent.CLI("services", "apply", d.fleet.Write("far.yaml", servicesFile(d.far))).OK(t)
+	d.agent.CLI("apply", d.fleet.Write("far.yaml", servicesFile(d.far))).OK(t)
 	d.replica = d.fleet.Place("us-west", "us-west-0")
 	d.replica.DNS = strings.Replace(d.replica.DNS, ":8600", ":53", 1) // resolv.conf cannot name a port
 	must.OK(d, d.replica.JoinBy(d.agent.Token()))

@@ -303,7 +303,7 @@ func TestAPolicyWithoutMTLSWarnsAndFailsClosed(t *testing.T) {
 	behindEnvoy, _ := s.sidecar("west", "shop", "sidecar")
 	proxyless, unaware := s.xdsServer("west", "shop", "grpc"), s.server("without xDS")
 	s.export("west", "shop", proxyless, behindEnvoy, unaware)
-	s.run("west", "services", "get", "$NS/shop") // the warnings need the service in the catalog
+	s.run("west", "get", "service", "$NS/shop") // the warnings need the service in the catalog
 	r := s.enforce("west", accessYAML("shop", "allow: [{callers: [$NS/client]}, {grpcMethods: [test.Echo/Public]}]"))
 	if !strings.Contains(r.Out+r.Err, "does not require mTLS") || !strings.Contains(r.Out+r.Err, "enforce nothing: "+unaware.address()+";") {
 		t.Errorf("apply did not warn: %+v", r)

@@ -16,13 +16,14 @@ import (
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/parallel"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // regions are in the order in which the clients of west fail over.
 var regions = []string{"west", "east", "south"}
 
 // defaultPolicy moves traffic without a ramp, so that tests need not wait for one.
-const defaultPolicy = "{kind: Policy, name: default, spec: {regionOrder: [west, east, south], ramp: 0s}}"
+var defaultPolicy = requests.PolicyDocument("default", "{regionOrder: [west, east, south], ramp: 0s}")
 
 func TestMain(m *testing.M) {
 	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" {
@@ -41,7 +42,7 @@ var sharedFederation = sync.OnceValue(func() *fleet.Fleet {
 	succeeds := func(region string, args ...string) {
 		await.Until(f, patience, fmt.Sprint(args, " in ", region), func() error { return f.Replicas(region)[0].CLI(args...).Failure() })
 	}
-	succeeds("west", "policy", "apply", "-f", policy)
+	succeeds("west", "apply", "-f", policy)
 	for _, region := range regions {
 		succeeds(region, "get", "policy", "default")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 )
 
 func TestLoadBalancingPolicies(t *testing.T) {
@@ -41,7 +42,7 @@ func TestLoadBalancingPolicies(t *testing.T) {
 // The locality with the smaller weight has more endpoints, so that weighting by endpoint would show.
 func algorithmKeepsLocalities(c *policyCase, settings string) {
 	c.policy("loadBalancer: {" + settings + "}")
-	c.apply("west", fmt.Sprintf("{kind: Policy, name: $NS/%s, spec: {ramp: 0s, weights: {west: 3, east: 1}}}", c.service))
+	c.apply("west", requests.PolicyDocument("$NS/"+c.service, "{ramp: 0s, weights: [{place: west, weight: 3}, {place: east, weight: 1}]}"))
 	active := append(c.serve("west", "west"), c.serve("east", "east", "east", "east")...)
 	c.serve("south", "south")
 	clients := c.both()
@@ -84,7 +85,7 @@ func newUser(int) map[string]string {
 
 func headerPinsAnEndpoint(c *policyCase) {
 	c.policy("loadBalancer: {type: ConsistentHash, consistentHash: {header: X-User}}")
-	c.apply("west", fmt.Sprintf("{kind: Policy, name: $NS/%s, spec: {ramp: 0s, weights: {west: 1, east: 1}}}", c.service))
+	c.apply("west", requests.PolicyDocument("$NS/"+c.service, "{ramp: 0s, weights: [{place: west, weight: 1}, {place: east, weight: 1}]}"))
 	c.serve("west", "a", "b")
 	c.serve("east", "c")
 	for _, client := range c.both() {

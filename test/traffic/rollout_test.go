@@ -194,7 +194,7 @@ func TestGoodRolloutFinishesDespiteNotFoundAndOutlivesTheOldVersion(t *testing.T
 	}
 	s.reach("v2")
 	s.awaitOutput("west", `(?m)^$NS/shop .*active backend: $NS/shop-v2\n$NS/shop-v2 .*:1/1 +default[ -]*$`, "services", "-n", "$NS")
-	s.awaitOutput("west", `active backend +$NS/shop-v2\n`, "services", "get", "$NS/shop")
+	s.awaitOutput("west", `active backend +$NS/shop-v2\n`, "get", "service", "$NS/shop")
 
 	s.apply("south", rolloutYAML)
 	s.run("south", "delete", "rollout", "$NS/second")

@@ -14,10 +14,10 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 const benchServices = 10_000
@@ -68,12 +68,8 @@ func BenchmarkPage(b *testing.B) {
 
 func keepChanging(ctx context.Context, b *testing.B, r *fleet.Replica) {
 	for i := 0; wait.For(ctx, 250*time.Millisecond); i++ {
-		document := fmt.Appendf(nil, "services: [{name: busy/app, ports: [{name: http, port: 80}], endpoints: [{address: 10.9.0.%d}]}]", 1+i%200)
-		err := r.Call(func(ctx context.Context, agent pb.OperatorClient) error {
-			_, err := agent.ApplyServices(ctx, &pb.ApplyServicesRequest{Cluster: r.Cluster, Document: document})
-			return err
-		})
-		if err != nil {
+		document := fmt.Sprintf("services: [{name: busy/app, ports: [{name: http, port: 80}], endpoints: [{address: 10.9.0.%d}]}]", 1+i%200)
+		if err := r.Apply(requests.Services(document)); err != nil {
 			b.Error(err)
 			return
 		}

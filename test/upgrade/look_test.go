@@ -3,6 +3,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -49,17 +50,12 @@ func holds(r *fleet.Replica, file string) error {
 }
 
 func hasPolicies(r *fleet.Replica, names ...string) error {
-	return call(r, func(ctx context.Context, c pb.OperatorClient) error {
-		found, err := c.ListPolicies(ctx, &pb.ListPoliciesRequest{})
-		if err != nil {
-			return err
-		}
-		have := map[string]bool{}
-		for _, p := range found.GetPolicies() {
-			have[p.GetName()] = true
-		}
-		return missing("policies", have, names)
-	})
+	found, err := r.Policies()
+	have := map[string]bool{}
+	for _, name := range found {
+		have[name] = true
+	}
+	return naming(r, cmp.Or(err, missing("policies", have, names)))
 }
 
 func hasServices(r *fleet.Replica, names ...string) error {

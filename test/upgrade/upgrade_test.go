@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/suite"
 )
 
@@ -315,17 +316,19 @@ func takesPart(r *fleet.Replica, region []*fleet.Replica) error {
 const levelWithin = 50
 
 func call(r *fleet.Replica, ask func(context.Context, pb.OperatorClient) error) error {
-	if err := r.Call(ask); err != nil {
+	return naming(r, r.Call(ask))
+}
+
+// naming adds the replica to an error.
+func naming(r *fleet.Replica, err error) error {
+	if err != nil {
 		return fmt.Errorf("%s: %w", r, err)
 	}
 	return nil
 }
 
 func putPolicy(r *fleet.Replica, name string) error {
-	return call(r, func(ctx context.Context, c pb.OperatorClient) error {
-		_, err := c.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: name, Spec: []byte(`{"regionOrder":["west"]}`)})
-		return err
-	})
+	return naming(r, r.Apply(requests.Policy(name, `{"regionOrder":["west"]}`)))
 }
 
 // succeedsWithin runs a command until it succeeds.

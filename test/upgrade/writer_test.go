@@ -3,14 +3,13 @@
 package upgrade
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // writeEvery is the pause between two writes of a writer.
@@ -81,10 +80,7 @@ func (wr *writer) one(r *fleet.Replica, n int) {
 
 func putService(r *fleet.Replica, name string) error {
 	document := fmt.Sprintf("services:\n  - name: %s\n    ports: [{name: http, port: 80}]\n    endpoints: [{address: 10.0.0.1}]\n", name)
-	return call(r, func(ctx context.Context, c pb.OperatorClient) error {
-		_, err := c.ApplyServices(ctx, &pb.ApplyServicesRequest{Cluster: r.Cluster, Document: []byte(document)})
-		return err
-	})
+	return naming(r, r.Apply(requests.Services(document)))
 }
 
 func (wr *writer) acknowledged() (policies, services []string) {

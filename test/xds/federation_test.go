@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/xdsserver"
 )
 
@@ -89,7 +90,7 @@ func newShop(t *testing.T) *shop {
 	s.Join(s.west, "west", "west-1")
 	s.Join(s.west, "west", "west-2")
 	s.Voters("west")
-	s.done(s.east, "policy", "apply", "-f", s.Write("policy.yaml", "{kind: Policy, name: default, spec: {regionOrder: [south, east], ramp: 1s}}"))
+	s.done(s.east, "apply", "-f", s.Write("policy.yaml", requests.PolicyDocument("default", "{regionOrder: [south, east], ramp: 1s}")))
 	s.done(s.east, "mtls", "require", "shop/checkout", "--allow", "shop/frontend")
 	s.frontend = s.svid(s.west, "shop/frontend")
 	for _, region := range regions {
@@ -246,7 +247,7 @@ func (s *shop) sharedIdentity(t *testing.T) {
 	cart := s.Address()
 	services := `services: [{name: shop/pay, identities: [shop/default], ports: [{port: 9000}], endpoints: [{address: %s}]},
   {name: shop/cart, ports: [{port: 9000}], endpoints: [{address: %s}]}]`
-	s.done(s.west, "services", "apply", s.Write("pay.yaml", fmt.Sprintf(services, s.Address(), cart)))
+	s.done(s.west, "apply", s.Write("pay.yaml", fmt.Sprintf(services, s.Address(), cart)))
 	xdsServer(t, s.done(s.west, "xds", "bootstrap", "--svid", s.svid(s.west, "shop/default")).Out, "cart", cart+":9000")
 	s.says(s.west, "shop/pay", "services")
 	s.west.CLI("mtls", "require", "shop/pay").Fails(t, 1, "port 9000 of shop/cart")

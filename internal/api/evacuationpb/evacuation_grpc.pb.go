@@ -31,8 +31,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Evacuations moves traffic away from a scope. These are not fields of Operator.Evacuate, because an older
-// replica would drop them, and evacuate the whole region.
+// Evacuations moves traffic away from a scope.
 type EvacuationsClient interface {
 	// Plan says what Start would do, and changes nothing.
 	Plan(ctx context.Context, in *StartRequest, opts ...grpc.CallOption) (*PlanResponse, error)
@@ -108,8 +107,7 @@ func (c *evacuationsClient) List(ctx context.Context, in *ListRequest, opts ...g
 // All implementations must embed UnimplementedEvacuationsServer
 // for forward compatibility.
 //
-// Evacuations moves traffic away from a scope. These are not fields of Operator.Evacuate, because an older
-// replica would drop them, and evacuate the whole region.
+// Evacuations moves traffic away from a scope.
 type EvacuationsServer interface {
 	// Plan says what Start would do, and changes nothing.
 	Plan(context.Context, *StartRequest) (*PlanResponse, error)

@@ -571,7 +571,9 @@ type ChangeRequest struct {
 	// For ApplyInClusters and DeleteInClusters.
 	Clusters []string `protobuf:"bytes,6,rep,name=clusters,proto3" json:"clusters,omitempty"`
 	// For maintenances: replaces their until with this time from now, because the client's clock may be wrong.
-	EndsAfter     *durationpb.Duration `protobuf:"bytes,7,opt,name=ends_after,json=endsAfter,proto3" json:"ends_after,omitempty"`
+	EndsAfter *durationpb.Duration `protobuf:"bytes,7,opt,name=ends_after,json=endsAfter,proto3" json:"ends_after,omitempty"`
+	// For ApplyAndPrune.
+	Prune         *Prune `protobuf:"bytes,8,opt,name=prune,proto3" json:"prune,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -655,6 +657,85 @@ func (x *ChangeRequest) GetEndsAfter() *durationpb.Duration {
 	return nil
 }
 
+func (x *ChangeRequest) GetPrune() *Prune {
+	if x != nil {
+		return x.Prune
+	}
+	return nil
+}
+
+// Prune selects the stored objects that are deleted if the request lacks them.
+type Prune struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As documents spell them. The request must have an object of each.
+	Kinds []string `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	// Kinds with a namespace require one of these two. Other kinds refuse a namespace.
+	Namespace     string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	AllNamespaces bool   `protobuf:"varint,3,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
+	// For kinds that belong to a cluster. Empty means the cluster of the replica.
+	Cluster       string `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Prune) Reset() {
+	*x = Prune{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Prune) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Prune) ProtoMessage() {}
+
+func (x *Prune) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Prune.ProtoReflect.Descriptor instead.
+func (*Prune) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Prune) GetKinds() []string {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
+func (x *Prune) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Prune) GetAllNamespaces() bool {
+	if x != nil {
+		return x.AllNamespaces
+	}
+	return false
+}
+
+func (x *Prune) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
 type ChangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the order of writing.
@@ -667,7 +748,7 @@ type ChangeResponse struct {
 
 func (x *ChangeResponse) Reset() {
 	*x = ChangeResponse{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[8]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +760,7 @@ func (x *ChangeResponse) String() string {
 func (*ChangeResponse) ProtoMessage() {}
 
 func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[8]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +773,7 @@ func (x *ChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeResponse.ProtoReflect.Descriptor instead.
 func (*ChangeResponse) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{8}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ChangeResponse) GetChanges() []*Change {
@@ -726,7 +807,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[9]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -738,7 +819,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[9]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -751,7 +832,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{9}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Change) GetKind() string {
@@ -822,7 +903,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[10]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +915,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[10]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +928,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{10}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListRequest) GetKind() string {
@@ -903,7 +984,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[11]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +996,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[11]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +1009,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{11}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListResponse) GetObjects() []*Object {
@@ -957,7 +1038,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[12]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -969,7 +1050,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[12]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -982,7 +1063,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{12}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *HistoryRequest) GetKind() string {
@@ -1016,7 +1097,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[13]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1109,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[13]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1122,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HistoryResponse) GetVersions() []*Version {
@@ -1065,7 +1146,7 @@ type Version struct {
 
 func (x *Version) Reset() {
 	*x = Version{}
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[14]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1158,7 @@ func (x *Version) String() string {
 func (*Version) ProtoMessage() {}
 
 func (x *Version) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_objects_v1_objects_proto_msgTypes[14]
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1171,7 @@ func (x *Version) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Version.ProtoReflect.Descriptor instead.
 func (*Version) Descriptor() ([]byte, []int) {
-	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Version) GetObject() *Object {
@@ -1162,7 +1243,7 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"generation\x124\n" +
 	"\awritten\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\awritten\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x14\n" +
-	"\x05actor\x18\x04 \x01(\tR\x05actor\"\x8e\x02\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\"\xc1\x02\n" +
 	"\rChangeRequest\x126\n" +
 	"\aobjects\x18\x01 \x03(\v2\x1c.federator.objects.v1.ObjectR\aobjects\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x14\n" +
@@ -1171,7 +1252,13 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\x10ignore_not_found\x18\x05 \x01(\bR\x0eignoreNotFound\x12\x1a\n" +
 	"\bclusters\x18\x06 \x03(\tR\bclusters\x128\n" +
 	"\n" +
-	"ends_after\x18\a \x01(\v2\x19.google.protobuf.DurationR\tendsAfter\"\x81\x01\n" +
+	"ends_after\x18\a \x01(\v2\x19.google.protobuf.DurationR\tendsAfter\x121\n" +
+	"\x05prune\x18\b \x01(\v2\x1b.federator.objects.v1.PruneR\x05prune\"|\n" +
+	"\x05Prune\x12\x14\n" +
+	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
+	"\x0eall_namespaces\x18\x03 \x01(\bR\rallNamespaces\x12\x18\n" +
+	"\acluster\x18\x04 \x01(\tR\acluster\"\x81\x01\n" +
 	"\x0eChangeResponse\x126\n" +
 	"\achanges\x18\x01 \x03(\v2\x1c.federator.objects.v1.ChangeR\achanges\x127\n" +
 	"\apreview\x18\x02 \x01(\v2\x1d.federator.objects.v1.PreviewR\apreview\"\xac\x01\n" +
@@ -1204,9 +1291,10 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\aVersion\x124\n" +
 	"\x06object\x18\x01 \x01(\v2\x1c.federator.objects.v1.ObjectR\x06object\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x12\n" +
-	"\x04lost\x18\x03 \x01(\bR\x04lost2\x96\x04\n" +
+	"\x04lost\x18\x03 \x01(\bR\x04lost2\xf2\x04\n" +
 	"\aObjects\x12R\n" +
-	"\x05Apply\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12S\n" +
+	"\x05Apply\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12Z\n" +
+	"\rApplyAndPrune\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12S\n" +
 	"\x06Delete\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12\\\n" +
 	"\x0fApplyInClusters\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12]\n" +
 	"\x10DeleteInClusters\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12M\n" +
@@ -1228,7 +1316,7 @@ func file_federator_objects_v1_objects_proto_rawDescGZIP() []byte {
 	return file_federator_objects_v1_objects_proto_rawDescData
 }
 
-var file_federator_objects_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_federator_objects_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_federator_objects_v1_objects_proto_goTypes = []any{
 	(*JudgeRequest)(nil),          // 0: federator.objects.v1.JudgeRequest
 	(*Write)(nil),                 // 1: federator.objects.v1.Write
@@ -1238,50 +1326,54 @@ var file_federator_objects_v1_objects_proto_goTypes = []any{
 	(*Status)(nil),                // 5: federator.objects.v1.Status
 	(*Revision)(nil),              // 6: federator.objects.v1.Revision
 	(*ChangeRequest)(nil),         // 7: federator.objects.v1.ChangeRequest
-	(*ChangeResponse)(nil),        // 8: federator.objects.v1.ChangeResponse
-	(*Change)(nil),                // 9: federator.objects.v1.Change
-	(*ListRequest)(nil),           // 10: federator.objects.v1.ListRequest
-	(*ListResponse)(nil),          // 11: federator.objects.v1.ListResponse
-	(*HistoryRequest)(nil),        // 12: federator.objects.v1.HistoryRequest
-	(*HistoryResponse)(nil),       // 13: federator.objects.v1.HistoryResponse
-	(*Version)(nil),               // 14: federator.objects.v1.Version
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 16: google.protobuf.Duration
+	(*Prune)(nil),                 // 8: federator.objects.v1.Prune
+	(*ChangeResponse)(nil),        // 9: federator.objects.v1.ChangeResponse
+	(*Change)(nil),                // 10: federator.objects.v1.Change
+	(*ListRequest)(nil),           // 11: federator.objects.v1.ListRequest
+	(*ListResponse)(nil),          // 12: federator.objects.v1.ListResponse
+	(*HistoryRequest)(nil),        // 13: federator.objects.v1.HistoryRequest
+	(*HistoryResponse)(nil),       // 14: federator.objects.v1.HistoryResponse
+	(*Version)(nil),               // 15: federator.objects.v1.Version
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
 }
 var file_federator_objects_v1_objects_proto_depIdxs = []int32{
 	1,  // 0: federator.objects.v1.JudgeRequest.writes:type_name -> federator.objects.v1.Write
 	3,  // 1: federator.objects.v1.Preview.calls:type_name -> federator.objects.v1.RefusedCall
 	6,  // 2: federator.objects.v1.Object.revision:type_name -> federator.objects.v1.Revision
 	5,  // 3: federator.objects.v1.Object.status:type_name -> federator.objects.v1.Status
-	15, // 4: federator.objects.v1.Revision.written:type_name -> google.protobuf.Timestamp
+	16, // 4: federator.objects.v1.Revision.written:type_name -> google.protobuf.Timestamp
 	4,  // 5: federator.objects.v1.ChangeRequest.objects:type_name -> federator.objects.v1.Object
-	16, // 6: federator.objects.v1.ChangeRequest.ends_after:type_name -> google.protobuf.Duration
-	9,  // 7: federator.objects.v1.ChangeResponse.changes:type_name -> federator.objects.v1.Change
-	2,  // 8: federator.objects.v1.ChangeResponse.preview:type_name -> federator.objects.v1.Preview
-	4,  // 9: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
-	14, // 10: federator.objects.v1.HistoryResponse.versions:type_name -> federator.objects.v1.Version
-	4,  // 11: federator.objects.v1.Version.object:type_name -> federator.objects.v1.Object
-	7,  // 12: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
-	7,  // 13: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
-	7,  // 14: federator.objects.v1.Objects.ApplyInClusters:input_type -> federator.objects.v1.ChangeRequest
-	7,  // 15: federator.objects.v1.Objects.DeleteInClusters:input_type -> federator.objects.v1.ChangeRequest
-	10, // 16: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
-	12, // 17: federator.objects.v1.Objects.History:input_type -> federator.objects.v1.HistoryRequest
-	0,  // 18: federator.objects.v1.Previews.Judge:input_type -> federator.objects.v1.JudgeRequest
-	0,  // 19: federator.objects.v1.Previews.JudgeInClusters:input_type -> federator.objects.v1.JudgeRequest
-	8,  // 20: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
-	8,  // 21: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
-	8,  // 22: federator.objects.v1.Objects.ApplyInClusters:output_type -> federator.objects.v1.ChangeResponse
-	8,  // 23: federator.objects.v1.Objects.DeleteInClusters:output_type -> federator.objects.v1.ChangeResponse
-	11, // 24: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
-	13, // 25: federator.objects.v1.Objects.History:output_type -> federator.objects.v1.HistoryResponse
-	2,  // 26: federator.objects.v1.Previews.Judge:output_type -> federator.objects.v1.Preview
-	2,  // 27: federator.objects.v1.Previews.JudgeInClusters:output_type -> federator.objects.v1.Preview
-	20, // [20:28] is the sub-list for method output_type
-	12, // [12:20] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	17, // 6: federator.objects.v1.ChangeRequest.ends_after:type_name -> google.protobuf.Duration
+	8,  // 7: federator.objects.v1.ChangeRequest.prune:type_name -> federator.objects.v1.Prune
+	10, // 8: federator.objects.v1.ChangeResponse.changes:type_name -> federator.objects.v1.Change
+	2,  // 9: federator.objects.v1.ChangeResponse.preview:type_name -> federator.objects.v1.Preview
+	4,  // 10: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
+	15, // 11: federator.objects.v1.HistoryResponse.versions:type_name -> federator.objects.v1.Version
+	4,  // 12: federator.objects.v1.Version.object:type_name -> federator.objects.v1.Object
+	7,  // 13: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 14: federator.objects.v1.Objects.ApplyAndPrune:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 15: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 16: federator.objects.v1.Objects.ApplyInClusters:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 17: federator.objects.v1.Objects.DeleteInClusters:input_type -> federator.objects.v1.ChangeRequest
+	11, // 18: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
+	13, // 19: federator.objects.v1.Objects.History:input_type -> federator.objects.v1.HistoryRequest
+	0,  // 20: federator.objects.v1.Previews.Judge:input_type -> federator.objects.v1.JudgeRequest
+	0,  // 21: federator.objects.v1.Previews.JudgeInClusters:input_type -> federator.objects.v1.JudgeRequest
+	9,  // 22: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
+	9,  // 23: federator.objects.v1.Objects.ApplyAndPrune:output_type -> federator.objects.v1.ChangeResponse
+	9,  // 24: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
+	9,  // 25: federator.objects.v1.Objects.ApplyInClusters:output_type -> federator.objects.v1.ChangeResponse
+	9,  // 26: federator.objects.v1.Objects.DeleteInClusters:output_type -> federator.objects.v1.ChangeResponse
+	12, // 27: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
+	14, // 28: federator.objects.v1.Objects.History:output_type -> federator.objects.v1.HistoryResponse
+	2,  // 29: federator.objects.v1.Previews.Judge:output_type -> federator.objects.v1.Preview
+	2,  // 30: federator.objects.v1.Previews.JudgeInClusters:output_type -> federator.objects.v1.Preview
+	22, // [22:31] is the sub-list for method output_type
+	13, // [13:22] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_federator_objects_v1_objects_proto_init() }
@@ -1295,7 +1387,7 @@ func file_federator_objects_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_objects_v1_objects_proto_rawDesc), len(file_federator_objects_v1_objects_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

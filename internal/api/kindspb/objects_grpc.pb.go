@@ -20,6 +20,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	Objects_Apply_FullMethodName            = "/federator.objects.v1.Objects/Apply"
+	Objects_ApplyAndPrune_FullMethodName    = "/federator.objects.v1.Objects/ApplyAndPrune"
 	Objects_Delete_FullMethodName           = "/federator.objects.v1.Objects/Delete"
 	Objects_ApplyInClusters_FullMethodName  = "/federator.objects.v1.Objects/ApplyInClusters"
 	Objects_DeleteInClusters_FullMethodName = "/federator.objects.v1.Objects/DeleteInClusters"
@@ -36,6 +37,9 @@ const (
 type ObjectsClient interface {
 	// Apply creates or replaces objects. It checks all of them before it writes the first.
 	Apply(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
+	// ApplyAndPrune is Apply, and deletes in the same change what the request's prune selects. It is a method of its own, so that a
+	// replica that cannot prune refuses the request.
+	ApplyAndPrune(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// Delete deletes objects, and ignores their specs. It checks all of them first.
 	Delete(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 	// ApplyInClusters previews what kubectl apply would do in the request's clusters. It requires a dry run.
@@ -60,6 +64,16 @@ func (c *objectsClient) Apply(ctx context.Context, in *ChangeRequest, opts ...gr
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ChangeResponse)
 	err := c.cc.Invoke(ctx, Objects_Apply_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *objectsClient) ApplyAndPrune(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeResponse)
+	err := c.cc.Invoke(ctx, Objects_ApplyAndPrune_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -125,6 +139,9 @@ func (c *objectsClient) History(ctx context.Context, in *HistoryRequest, opts ..
 type ObjectsServer interface {
 	// Apply creates or replaces objects. It checks all of them before it writes the first.
 	Apply(context.Context, *ChangeRequest) (*ChangeResponse, error)
+	// ApplyAndPrune is Apply, and deletes in the same change what the request's prune selects. It is a method of its own, so that a
+	// replica that cannot prune refuses the request.
+	ApplyAndPrune(context.Context, *ChangeRequest) (*ChangeResponse, error)
 	// Delete deletes objects, and ignores their specs. It checks all of them first.
 	Delete(context.Context, *ChangeRequest) (*ChangeResponse, error)
 	// ApplyInClusters previews what kubectl apply would do in the request's clusters. It requires a dry run.
@@ -147,6 +164,9 @@ type UnimplementedObjectsServer struct{}
 
 func (UnimplementedObjectsServer) Apply(context.Context, *ChangeRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Apply not implemented")
+}
+func (UnimplementedObjectsServer) ApplyAndPrune(context.Context, *ChangeRequest) (*ChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ApplyAndPrune not implemented")
 }
 func (UnimplementedObjectsServer) Delete(context.Context, *ChangeRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Delete not implemented")
@@ -198,6 +218,24 @@ func _Objects_Apply_Handler(srv interface{}, ctx context.Context, dec func(inter
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ObjectsServer).Apply(ctx, req.(*ChangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Objects_ApplyAndPrune_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ObjectsServer).ApplyAndPrune(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Objects_ApplyAndPrune_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ObjectsServer).ApplyAndPrune(ctx, req.(*ChangeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -302,6 +340,10 @@ var Objects_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Apply",
 			Handler:    _Objects_Apply_Handler,
+		},
+		{
+			MethodName: "ApplyAndPrune",
+			Handler:    _Objects_ApplyAndPrune_Handler,
 		},
 		{
 			MethodName: "Delete",

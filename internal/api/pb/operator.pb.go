@@ -72,7 +72,7 @@ type VersionResponse struct {
 	MaxProtocol uint32                 `protobuf:"varint,6,opt,name=max_protocol,json=maxProtocol,proto3" json:"max_protocol,omitempty"`
 	// The highest protocol that all replicas of the region understand, and that it can therefore use.
 	Protocol uint32 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	// The highest protocol that the region has used. A release that lacks it cannot run there. Zero before release 0.5.
+	// The highest protocol that the region has used. A release that lacks it cannot run there.
 	ProtocolInUse uint32 `protobuf:"varint,8,opt,name=protocol_in_use,json=protocolInUse,proto3" json:"protocol_in_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -231,7 +231,7 @@ type StatusResponse struct {
 	AddressProblems []string `protobuf:"bytes,19,rep,name=address_problems,json=addressProblems,proto3" json:"address_problems,omitempty"`
 	// Unset if the federation has only the default network and no gateway.
 	Topology *TopologyStatus `protobuf:"bytes,20,opt,name=topology,proto3" json:"topology,omitempty"`
-	// The health of the federation: healthy, unknown, degraded or unhealthy. Empty from older builds.
+	// The health of the federation: healthy, unknown, degraded or unhealthy.
 	Health string `protobuf:"bytes,21,opt,name=health,proto3" json:"health,omitempty"`
 	// The first reasons why it is not healthy, the worst first.
 	HealthReasons []string `protobuf:"bytes,22,rep,name=health_reasons,json=healthReasons,proto3" json:"health_reasons,omitempty"`
@@ -1250,12 +1250,12 @@ type Problem struct {
 	// What to do about it.
 	Action string                 `protobuf:"bytes,6,opt,name=action,proto3" json:"action,omitempty"`
 	Since  *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"`
-	// Which of CheckResponse.checked found it; empty from older builds.
+	// Which of CheckResponse.checked found it.
 	Check string `protobuf:"bytes,8,opt,name=check,proto3" json:"check,omitempty"`
 	// The replicas of the region that found it. Empty if all that were checked found it.
 	Replicas []string `protobuf:"bytes,9,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// The parts of the federation whose health it affects. All are empty if it concerns only the
-	// federation as a whole, and from older builds. A service is NAMESPACE/NAME.
+	// federation as a whole. A service is NAMESPACE/NAME.
 	Services []string `protobuf:"bytes,10,rep,name=services,proto3" json:"services,omitempty"`
 	Regions  []string `protobuf:"bytes,11,rep,name=regions,proto3" json:"regions,omitempty"`
 	Clusters []string `protobuf:"bytes,12,rep,name=clusters,proto3" json:"clusters,omitempty"`
@@ -2417,7 +2417,7 @@ type ResolveResponse struct {
 	DnsAnswers []string `protobuf:"bytes,11,rep,name=dns_answers,json=dnsAnswers,proto3" json:"dns_answers,omitempty"`
 	// The drill that takes traffic away, in words.
 	Drill string `protobuf:"bytes,12,opt,name=drill,proto3" json:"drill,omitempty"`
-	// Of the explanation what the other fields do not show; empty from older builds.
+	// Of the explanation what the other fields do not show.
 	Remarks []string `protobuf:"bytes,13,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	// Set only if a route splits the traffic among versions.
 	Split         *ResolvedSplit `protobuf:"bytes,14,opt,name=split,proto3,oneof" json:"split,omitempty"`
@@ -3280,7 +3280,7 @@ type AuditEntry struct {
 	Detail  string `protobuf:"bytes,8,opt,name=detail,proto3" json:"detail,omitempty"`
 	Region  string `protobuf:"bytes,9,opt,name=region,proto3" json:"region,omitempty"`
 	// federator made the change by itself, or a machine did with its token. It is false for the
-	// changes of operators and of Kubernetes objects, and from older builds.
+	// changes of operators and of Kubernetes objects.
 	Automatic     bool `protobuf:"varint,10,opt,name=automatic,proto3" json:"automatic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3455,1222 +3455,6 @@ func (x *ObjectMeta) GetActor() string {
 	return ""
 }
 
-// PolicyInfo is a policy. Spec is the JSON of catalog.Policy.
-type PolicyInfo struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// "default" or "namespace/name".
-	Name string      `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Spec []byte      `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
-	Meta *ObjectMeta `protobuf:"bytes,3,opt,name=meta,proto3" json:"meta,omitempty"`
-	// The spec as JSON, for who reads it; the command line fills it in.
-	SpecJson      *structpb.Value `protobuf:"bytes,4,opt,name=spec_json,json=specJson,proto3" json:"spec_json,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PolicyInfo) Reset() {
-	*x = PolicyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[37]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PolicyInfo) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PolicyInfo) ProtoMessage() {}
-
-func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[37]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
-func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{37}
-}
-
-func (x *PolicyInfo) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *PolicyInfo) GetSpec() []byte {
-	if x != nil {
-		return x.Spec
-	}
-	return nil
-}
-
-func (x *PolicyInfo) GetMeta() *ObjectMeta {
-	if x != nil {
-		return x.Meta
-	}
-	return nil
-}
-
-func (x *PolicyInfo) GetSpecJson() *structpb.Value {
-	if x != nil {
-		return x.SpecJson
-	}
-	return nil
-}
-
-// ListPoliciesRequest asks for all.
-type ListPoliciesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Answer with what the replica's region has agreed on, with every change that
-	// the region acknowledged before the call, or fail.
-	Consistent bool `protobuf:"varint,1,opt,name=consistent,proto3" json:"consistent,omitempty"`
-	// As in ServicesRequest.
-	Page          *Page `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListPoliciesRequest) Reset() {
-	*x = ListPoliciesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[38]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListPoliciesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListPoliciesRequest) ProtoMessage() {}
-
-func (x *ListPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[38]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListPoliciesRequest.ProtoReflect.Descriptor instead.
-func (*ListPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{38}
-}
-
-func (x *ListPoliciesRequest) GetConsistent() bool {
-	if x != nil {
-		return x.Consistent
-	}
-	return false
-}
-
-func (x *ListPoliciesRequest) GetPage() *Page {
-	if x != nil {
-		return x.Page
-	}
-	return nil
-}
-
-// ListPoliciesResponse lists policies by name, and those of clusters by cluster,
-// namespace and name.
-type ListPoliciesResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Policies []*PolicyInfo          `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
-	// What the replica knows now, whatever was asked for. Without a page it is as much
-	// as fits into a message; with pages, they come after all policies.
-	ClusterPolicies []*ClusterPolicyInfo `protobuf:"bytes,2,rep,name=cluster_policies,json=clusterPolicies,proto3" json:"cluster_policies,omitempty"`
-	// How many did not fit.
-	ClusterPoliciesLeftOut uint32 `protobuf:"varint,3,opt,name=cluster_policies_left_out,json=clusterPoliciesLeftOut,proto3" json:"cluster_policies_left_out,omitempty"`
-	// As in ServicesResponse.
-	NextPage      string `protobuf:"bytes,4,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListPoliciesResponse) Reset() {
-	*x = ListPoliciesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[39]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListPoliciesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListPoliciesResponse) ProtoMessage() {}
-
-func (x *ListPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[39]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListPoliciesResponse.ProtoReflect.Descriptor instead.
-func (*ListPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{39}
-}
-
-func (x *ListPoliciesResponse) GetPolicies() []*PolicyInfo {
-	if x != nil {
-		return x.Policies
-	}
-	return nil
-}
-
-func (x *ListPoliciesResponse) GetClusterPolicies() []*ClusterPolicyInfo {
-	if x != nil {
-		return x.ClusterPolicies
-	}
-	return nil
-}
-
-func (x *ListPoliciesResponse) GetClusterPoliciesLeftOut() uint32 {
-	if x != nil {
-		return x.ClusterPoliciesLeftOut
-	}
-	return 0
-}
-
-func (x *ListPoliciesResponse) GetNextPage() string {
-	if x != nil {
-		return x.NextPage
-	}
-	return ""
-}
-
-// ClusterPolicyInfo is a ResolutionPolicy of a cluster, and what has become of it.
-type ClusterPolicyInfo struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Cluster   string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// "namespace/name"
-	Service string `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
-	// Empty if it is long.
-	Spec    []byte                 `protobuf:"bytes,5,opt,name=spec,proto3" json:"spec,omitempty"`
-	Created *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=created,proto3" json:"created,omitempty"`
-	Region  string                 `protobuf:"bytes,7,opt,name=region,proto3" json:"region,omitempty"`
-	// "in force", "behind an operator's policy", "behind an older policy", "refused" by
-	// export rules, or "foreign": the cluster is not the region's.
-	Standing string `protobuf:"bytes,8,opt,name=standing,proto3" json:"standing,omitempty"`
-	// Of an older policy, "cluster/namespace/name".
-	Winner string   `protobuf:"bytes,9,opt,name=winner,proto3" json:"winner,omitempty"`
-	Rules  []string `protobuf:"bytes,10,rep,name=rules,proto3" json:"rules,omitempty"`
-	// The spec as JSON, for who reads it; the command line fills it in.
-	SpecJson      *structpb.Value `protobuf:"bytes,11,opt,name=spec_json,json=specJson,proto3" json:"spec_json,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ClusterPolicyInfo) Reset() {
-	*x = ClusterPolicyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[40]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ClusterPolicyInfo) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ClusterPolicyInfo) ProtoMessage() {}
-
-func (x *ClusterPolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[40]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ClusterPolicyInfo.ProtoReflect.Descriptor instead.
-func (*ClusterPolicyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{40}
-}
-
-func (x *ClusterPolicyInfo) GetCluster() string {
-	if x != nil {
-		return x.Cluster
-	}
-	return ""
-}
-
-func (x *ClusterPolicyInfo) GetNamespace() string {
-	if x != nil {
-		return x.Namespace
-	}
-	return ""
-}
-
-func (x *ClusterPolicyInfo) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *ClusterPolicyInfo) GetService() string {
-	if x != nil {
-		return x.Service
-	}
-	return ""
-}
-
-func (x *ClusterPolicyInfo) GetSpec() []byte {
-	if x != nil {
-		return x.Spec
-	}
-	return nil
-}
-
-func (x *ClusterPolicyInfo) GetCreated() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Created
-	}
-	return nil
-}
-
-func (x *ClusterPolicyInfo) GetRegion() string {
-	if x != nil {
-		return x.Region
-	}
-	return ""
-}
-
-func (x *ClusterPolicyInfo) GetStanding() string {
-	if x != nil {
-		return x.Standing
-	}
-	return ""
-}
-
-func (x *ClusterPolicyInfo) GetWinner() string {
-	if x != nil {
-		return x.Winner
-	}
-	return ""
-}
-
-func (x *ClusterPolicyInfo) GetRules() []string {
-	if x != nil {
-		return x.Rules
-	}
-	return nil
-}
-
-func (x *ClusterPolicyInfo) GetSpecJson() *structpb.Value {
-	if x != nil {
-		return x.SpecJson
-	}
-	return nil
-}
-
-// GetPolicyRequest names one.
-type GetPolicyRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// As in ListPoliciesRequest.
-	Consistent    bool `protobuf:"varint,2,opt,name=consistent,proto3" json:"consistent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetPolicyRequest) Reset() {
-	*x = GetPolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[41]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetPolicyRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetPolicyRequest) ProtoMessage() {}
-
-func (x *GetPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[41]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetPolicyRequest.ProtoReflect.Descriptor instead.
-func (*GetPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{41}
-}
-
-func (x *GetPolicyRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *GetPolicyRequest) GetConsistent() bool {
-	if x != nil {
-		return x.Consistent
-	}
-	return false
-}
-
-// ApplyPolicyRequest writes one. Spec is at most 64 KiB of strict JSON.
-type ApplyPolicyRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Spec          []byte                 `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
-	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ApplyPolicyRequest) Reset() {
-	*x = ApplyPolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[42]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ApplyPolicyRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ApplyPolicyRequest) ProtoMessage() {}
-
-func (x *ApplyPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[42]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ApplyPolicyRequest.ProtoReflect.Descriptor instead.
-func (*ApplyPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{42}
-}
-
-func (x *ApplyPolicyRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *ApplyPolicyRequest) GetSpec() []byte {
-	if x != nil {
-		return x.Spec
-	}
-	return nil
-}
-
-func (x *ApplyPolicyRequest) GetDryRun() bool {
-	if x != nil {
-		return x.DryRun
-	}
-	return false
-}
-
-// ApplyPolicyResponse tells what changed.
-type ApplyPolicyResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Policy *PolicyInfo            `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
-	// created, changed or unchanged.
-	Action        string   `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ApplyPolicyResponse) Reset() {
-	*x = ApplyPolicyResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[43]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ApplyPolicyResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ApplyPolicyResponse) ProtoMessage() {}
-
-func (x *ApplyPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[43]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ApplyPolicyResponse.ProtoReflect.Descriptor instead.
-func (*ApplyPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{43}
-}
-
-func (x *ApplyPolicyResponse) GetPolicy() *PolicyInfo {
-	if x != nil {
-		return x.Policy
-	}
-	return nil
-}
-
-func (x *ApplyPolicyResponse) GetAction() string {
-	if x != nil {
-		return x.Action
-	}
-	return ""
-}
-
-func (x *ApplyPolicyResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
-}
-
-// DeletePolicyRequest names one.
-type DeletePolicyRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeletePolicyRequest) Reset() {
-	*x = DeletePolicyRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[44]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeletePolicyRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeletePolicyRequest) ProtoMessage() {}
-
-func (x *DeletePolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[44]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeletePolicyRequest.ProtoReflect.Descriptor instead.
-func (*DeletePolicyRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{44}
-}
-
-func (x *DeletePolicyRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-// DeletePolicyResponse has no fields.
-type DeletePolicyResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeletePolicyResponse) Reset() {
-	*x = DeletePolicyResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[45]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeletePolicyResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeletePolicyResponse) ProtoMessage() {}
-
-func (x *DeletePolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[45]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeletePolicyResponse.ProtoReflect.Descriptor instead.
-func (*DeletePolicyResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{45}
-}
-
-// ExportRuleInfo is an export rule. Spec is the JSON of catalog.ExportRule.
-type ExportRuleInfo struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Spec  []byte                 `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
-	Meta  *ObjectMeta            `protobuf:"bytes,3,opt,name=meta,proto3" json:"meta,omitempty"`
-	// How many exports it names that are refused now.
-	Refuses uint32 `protobuf:"varint,4,opt,name=refuses,proto3" json:"refuses,omitempty"`
-	// The spec as JSON, for who reads it; the command line fills it in.
-	SpecJson      *structpb.Value `protobuf:"bytes,5,opt,name=spec_json,json=specJson,proto3" json:"spec_json,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ExportRuleInfo) Reset() {
-	*x = ExportRuleInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[46]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ExportRuleInfo) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ExportRuleInfo) ProtoMessage() {}
-
-func (x *ExportRuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[46]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ExportRuleInfo.ProtoReflect.Descriptor instead.
-func (*ExportRuleInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{46}
-}
-
-func (x *ExportRuleInfo) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *ExportRuleInfo) GetSpec() []byte {
-	if x != nil {
-		return x.Spec
-	}
-	return nil
-}
-
-func (x *ExportRuleInfo) GetMeta() *ObjectMeta {
-	if x != nil {
-		return x.Meta
-	}
-	return nil
-}
-
-func (x *ExportRuleInfo) GetRefuses() uint32 {
-	if x != nil {
-		return x.Refuses
-	}
-	return 0
-}
-
-func (x *ExportRuleInfo) GetSpecJson() *structpb.Value {
-	if x != nil {
-		return x.SpecJson
-	}
-	return nil
-}
-
-// ListExportRulesRequest asks for all.
-type ListExportRulesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in ListPoliciesRequest.
-	Consistent bool `protobuf:"varint,1,opt,name=consistent,proto3" json:"consistent,omitempty"`
-	// As in ServicesRequest.
-	Page          *Page `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListExportRulesRequest) Reset() {
-	*x = ListExportRulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[47]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListExportRulesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListExportRulesRequest) ProtoMessage() {}
-
-func (x *ListExportRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[47]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListExportRulesRequest.ProtoReflect.Descriptor instead.
-func (*ListExportRulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{47}
-}
-
-func (x *ListExportRulesRequest) GetConsistent() bool {
-	if x != nil {
-		return x.Consistent
-	}
-	return false
-}
-
-func (x *ListExportRulesRequest) GetPage() *Page {
-	if x != nil {
-		return x.Page
-	}
-	return nil
-}
-
-// ListExportRulesResponse lists rules by name.
-type ListExportRulesResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Rules []*ExportRuleInfo      `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
-	// As in ServicesResponse.
-	NextPage      string `protobuf:"bytes,2,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListExportRulesResponse) Reset() {
-	*x = ListExportRulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[48]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListExportRulesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListExportRulesResponse) ProtoMessage() {}
-
-func (x *ListExportRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[48]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListExportRulesResponse.ProtoReflect.Descriptor instead.
-func (*ListExportRulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{48}
-}
-
-func (x *ListExportRulesResponse) GetRules() []*ExportRuleInfo {
-	if x != nil {
-		return x.Rules
-	}
-	return nil
-}
-
-func (x *ListExportRulesResponse) GetNextPage() string {
-	if x != nil {
-		return x.NextPage
-	}
-	return ""
-}
-
-// GetExportRuleRequest names one.
-type GetExportRuleRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// As in ListPoliciesRequest.
-	Consistent    bool `protobuf:"varint,2,opt,name=consistent,proto3" json:"consistent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetExportRuleRequest) Reset() {
-	*x = GetExportRuleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[49]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetExportRuleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetExportRuleRequest) ProtoMessage() {}
-
-func (x *GetExportRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[49]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetExportRuleRequest.ProtoReflect.Descriptor instead.
-func (*GetExportRuleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{49}
-}
-
-func (x *GetExportRuleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *GetExportRuleRequest) GetConsistent() bool {
-	if x != nil {
-		return x.Consistent
-	}
-	return false
-}
-
-// ApplyExportRulesRequest writes up to 1,000. Each spec is at most 64 KiB of strict
-// JSON; meta and refuses are not looked at.
-type ApplyExportRulesRequest struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Rules  []*ExportRuleInfo      `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
-	DryRun bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// Write them although that takes away what is exported now; this is recorded.
-	Force         bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ApplyExportRulesRequest) Reset() {
-	*x = ApplyExportRulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[50]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ApplyExportRulesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ApplyExportRulesRequest) ProtoMessage() {}
-
-func (x *ApplyExportRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[50]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ApplyExportRulesRequest.ProtoReflect.Descriptor instead.
-func (*ApplyExportRulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{50}
-}
-
-func (x *ApplyExportRulesRequest) GetRules() []*ExportRuleInfo {
-	if x != nil {
-		return x.Rules
-	}
-	return nil
-}
-
-func (x *ApplyExportRulesRequest) GetDryRun() bool {
-	if x != nil {
-		return x.DryRun
-	}
-	return false
-}
-
-func (x *ApplyExportRulesRequest) GetForce() bool {
-	if x != nil {
-		return x.Force
-	}
-	return false
-}
-
-// ApplyExportRulesResponse tells what changed, or would.
-type ApplyExportRulesResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of the request.
-	Rules []*ExportRuleChange `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`
-	// What is exported now and refused then, by service and cluster.
-	TakesAway []*RefusedExport `protobuf:"bytes,2,rep,name=takes_away,json=takesAway,proto3" json:"takes_away,omitempty"`
-	// What is refused now and exported then.
-	GivesBack     []*RefusedExport `protobuf:"bytes,3,rep,name=gives_back,json=givesBack,proto3" json:"gives_back,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ApplyExportRulesResponse) Reset() {
-	*x = ApplyExportRulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[51]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ApplyExportRulesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ApplyExportRulesResponse) ProtoMessage() {}
-
-func (x *ApplyExportRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[51]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ApplyExportRulesResponse.ProtoReflect.Descriptor instead.
-func (*ApplyExportRulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{51}
-}
-
-func (x *ApplyExportRulesResponse) GetRules() []*ExportRuleChange {
-	if x != nil {
-		return x.Rules
-	}
-	return nil
-}
-
-func (x *ApplyExportRulesResponse) GetTakesAway() []*RefusedExport {
-	if x != nil {
-		return x.TakesAway
-	}
-	return nil
-}
-
-func (x *ApplyExportRulesResponse) GetGivesBack() []*RefusedExport {
-	if x != nil {
-		return x.GivesBack
-	}
-	return nil
-}
-
-// ExportRuleChange is what became of one rule.
-type ExportRuleChange struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// created, changed or unchanged.
-	Action        string   `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ExportRuleChange) Reset() {
-	*x = ExportRuleChange{}
-	mi := &file_federator_v1_operator_proto_msgTypes[52]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ExportRuleChange) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ExportRuleChange) ProtoMessage() {}
-
-func (x *ExportRuleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[52]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ExportRuleChange.ProtoReflect.Descriptor instead.
-func (*ExportRuleChange) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{52}
-}
-
-func (x *ExportRuleChange) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *ExportRuleChange) GetAction() string {
-	if x != nil {
-		return x.Action
-	}
-	return ""
-}
-
-func (x *ExportRuleChange) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
-}
-
-// RefusedExport is a service of a cluster that no rule allows, though some name it.
-type RefusedExport struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	Cluster string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Region  string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
-	// The rules that name the service.
-	Rules         []string `protobuf:"bytes,4,rep,name=rules,proto3" json:"rules,omitempty"`
-	Endpoints     uint32   `protobuf:"varint,5,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RefusedExport) Reset() {
-	*x = RefusedExport{}
-	mi := &file_federator_v1_operator_proto_msgTypes[53]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RefusedExport) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RefusedExport) ProtoMessage() {}
-
-func (x *RefusedExport) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[53]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RefusedExport.ProtoReflect.Descriptor instead.
-func (*RefusedExport) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{53}
-}
-
-func (x *RefusedExport) GetService() string {
-	if x != nil {
-		return x.Service
-	}
-	return ""
-}
-
-func (x *RefusedExport) GetCluster() string {
-	if x != nil {
-		return x.Cluster
-	}
-	return ""
-}
-
-func (x *RefusedExport) GetRegion() string {
-	if x != nil {
-		return x.Region
-	}
-	return ""
-}
-
-func (x *RefusedExport) GetRules() []string {
-	if x != nil {
-		return x.Rules
-	}
-	return nil
-}
-
-func (x *RefusedExport) GetEndpoints() uint32 {
-	if x != nil {
-		return x.Endpoints
-	}
-	return 0
-}
-
-// DeleteExportRuleRequest names one.
-type DeleteExportRuleRequest struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	DryRun bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// Delete it although that takes away what it allowed; this is recorded.
-	Force         bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteExportRuleRequest) Reset() {
-	*x = DeleteExportRuleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[54]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteExportRuleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteExportRuleRequest) ProtoMessage() {}
-
-func (x *DeleteExportRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[54]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteExportRuleRequest.ProtoReflect.Descriptor instead.
-func (*DeleteExportRuleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{54}
-}
-
-func (x *DeleteExportRuleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *DeleteExportRuleRequest) GetDryRun() bool {
-	if x != nil {
-		return x.DryRun
-	}
-	return false
-}
-
-func (x *DeleteExportRuleRequest) GetForce() bool {
-	if x != nil {
-		return x.Force
-	}
-	return false
-}
-
-// DeleteExportRuleResponse tells what that changed, or would; as in
-// ApplyExportRulesResponse.
-type DeleteExportRuleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TakesAway     []*RefusedExport       `protobuf:"bytes,1,rep,name=takes_away,json=takesAway,proto3" json:"takes_away,omitempty"`
-	GivesBack     []*RefusedExport       `protobuf:"bytes,2,rep,name=gives_back,json=givesBack,proto3" json:"gives_back,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteExportRuleResponse) Reset() {
-	*x = DeleteExportRuleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[55]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteExportRuleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteExportRuleResponse) ProtoMessage() {}
-
-func (x *DeleteExportRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[55]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteExportRuleResponse.ProtoReflect.Descriptor instead.
-func (*DeleteExportRuleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{55}
-}
-
-func (x *DeleteExportRuleResponse) GetTakesAway() []*RefusedExport {
-	if x != nil {
-		return x.TakesAway
-	}
-	return nil
-}
-
-func (x *DeleteExportRuleResponse) GetGivesBack() []*RefusedExport {
-	if x != nil {
-		return x.GivesBack
-	}
-	return nil
-}
-
 // CheckExportRequest names a service and a cluster.
 type CheckExportRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4682,7 +3466,7 @@ type CheckExportRequest struct {
 
 func (x *CheckExportRequest) Reset() {
 	*x = CheckExportRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[56]
+	mi := &file_federator_v1_operator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +3478,7 @@ func (x *CheckExportRequest) String() string {
 func (*CheckExportRequest) ProtoMessage() {}
 
 func (x *CheckExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[56]
+	mi := &file_federator_v1_operator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +3491,7 @@ func (x *CheckExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckExportRequest.ProtoReflect.Descriptor instead.
 func (*CheckExportRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{56}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CheckExportRequest) GetService() string {
@@ -4744,7 +3528,7 @@ type CheckExportResponse struct {
 
 func (x *CheckExportResponse) Reset() {
 	*x = CheckExportResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[57]
+	mi := &file_federator_v1_operator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4756,7 +3540,7 @@ func (x *CheckExportResponse) String() string {
 func (*CheckExportResponse) ProtoMessage() {}
 
 func (x *CheckExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[57]
+	mi := &file_federator_v1_operator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4769,7 +3553,7 @@ func (x *CheckExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckExportResponse.ProtoReflect.Descriptor instead.
 func (*CheckExportResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{57}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CheckExportResponse) GetService() string {
@@ -4851,7 +3635,7 @@ type EvacuationInfo struct {
 
 func (x *EvacuationInfo) Reset() {
 	*x = EvacuationInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[58]
+	mi := &file_federator_v1_operator_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4863,7 +3647,7 @@ func (x *EvacuationInfo) String() string {
 func (*EvacuationInfo) ProtoMessage() {}
 
 func (x *EvacuationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[58]
+	mi := &file_federator_v1_operator_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4876,7 +3660,7 @@ func (x *EvacuationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuationInfo.ProtoReflect.Descriptor instead.
 func (*EvacuationInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{58}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *EvacuationInfo) GetRegion() string {
@@ -4997,7 +3781,7 @@ type EvacuationScope struct {
 
 func (x *EvacuationScope) Reset() {
 	*x = EvacuationScope{}
-	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	mi := &file_federator_v1_operator_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5009,7 +3793,7 @@ func (x *EvacuationScope) String() string {
 func (*EvacuationScope) ProtoMessage() {}
 
 func (x *EvacuationScope) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[59]
+	mi := &file_federator_v1_operator_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5022,7 +3806,7 @@ func (x *EvacuationScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuationScope.ProtoReflect.Descriptor instead.
 func (*EvacuationScope) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{59}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *EvacuationScope) GetZone() string {
@@ -5074,258 +3858,6 @@ func (x *EvacuationScope) GetKubernetesObject() string {
 	return ""
 }
 
-// ListEvacuationsRequest asks for all.
-type ListEvacuationsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in ServicesRequest.
-	Page          *Page `protobuf:"bytes,1,opt,name=page,proto3" json:"page,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListEvacuationsRequest) Reset() {
-	*x = ListEvacuationsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[60]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListEvacuationsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListEvacuationsRequest) ProtoMessage() {}
-
-func (x *ListEvacuationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[60]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListEvacuationsRequest.ProtoReflect.Descriptor instead.
-func (*ListEvacuationsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{60}
-}
-
-func (x *ListEvacuationsRequest) GetPage() *Page {
-	if x != nil {
-		return x.Page
-	}
-	return nil
-}
-
-// ListEvacuationsResponse lists those in force.
-type ListEvacuationsResponse struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Evacuations []*EvacuationInfo      `protobuf:"bytes,1,rep,name=evacuations,proto3" json:"evacuations,omitempty"`
-	// As in ServicesResponse.
-	NextPage      string `protobuf:"bytes,2,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListEvacuationsResponse) Reset() {
-	*x = ListEvacuationsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[61]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListEvacuationsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListEvacuationsResponse) ProtoMessage() {}
-
-func (x *ListEvacuationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[61]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListEvacuationsResponse.ProtoReflect.Descriptor instead.
-func (*ListEvacuationsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{61}
-}
-
-func (x *ListEvacuationsResponse) GetEvacuations() []*EvacuationInfo {
-	if x != nil {
-		return x.Evacuations
-	}
-	return nil
-}
-
-func (x *ListEvacuationsResponse) GetNextPage() string {
-	if x != nil {
-		return x.NextPage
-	}
-	return ""
-}
-
-// EvacuateRequest starts or prolongs one, for 1 s to 24 h.
-type EvacuateRequest struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Region   string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
-	Duration *durationpb.Duration   `protobuf:"bytes,2,opt,name=duration,proto3" json:"duration,omitempty"`
-	Reason   string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Do not heed the safety rules of policies.
-	Force         bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *EvacuateRequest) Reset() {
-	*x = EvacuateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[62]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *EvacuateRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*EvacuateRequest) ProtoMessage() {}
-
-func (x *EvacuateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[62]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use EvacuateRequest.ProtoReflect.Descriptor instead.
-func (*EvacuateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{62}
-}
-
-func (x *EvacuateRequest) GetRegion() string {
-	if x != nil {
-		return x.Region
-	}
-	return ""
-}
-
-func (x *EvacuateRequest) GetDuration() *durationpb.Duration {
-	if x != nil {
-		return x.Duration
-	}
-	return nil
-}
-
-func (x *EvacuateRequest) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-func (x *EvacuateRequest) GetForce() bool {
-	if x != nil {
-		return x.Force
-	}
-	return false
-}
-
-// StopEvacuationRequest ends one.
-type StopEvacuationRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *StopEvacuationRequest) Reset() {
-	*x = StopEvacuationRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[63]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StopEvacuationRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StopEvacuationRequest) ProtoMessage() {}
-
-func (x *StopEvacuationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[63]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StopEvacuationRequest.ProtoReflect.Descriptor instead.
-func (*StopEvacuationRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{63}
-}
-
-func (x *StopEvacuationRequest) GetRegion() string {
-	if x != nil {
-		return x.Region
-	}
-	return ""
-}
-
-// StopEvacuationResponse has no fields.
-type StopEvacuationResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *StopEvacuationResponse) Reset() {
-	*x = StopEvacuationResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[64]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StopEvacuationResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StopEvacuationResponse) ProtoMessage() {}
-
-func (x *StopEvacuationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[64]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StopEvacuationResponse.ProtoReflect.Descriptor instead.
-func (*StopEvacuationResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{64}
-}
-
 // PlanDrillRequest describes a drill as StartDrillRequest does.
 type PlanDrillRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5336,7 +3868,7 @@ type PlanDrillRequest struct {
 
 func (x *PlanDrillRequest) Reset() {
 	*x = PlanDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[65]
+	mi := &file_federator_v1_operator_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5348,7 +3880,7 @@ func (x *PlanDrillRequest) String() string {
 func (*PlanDrillRequest) ProtoMessage() {}
 
 func (x *PlanDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[65]
+	mi := &file_federator_v1_operator_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5361,7 +3893,7 @@ func (x *PlanDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDrillRequest.ProtoReflect.Descriptor instead.
 func (*PlanDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{65}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PlanDrillRequest) GetSpec() []byte {
@@ -5383,7 +3915,7 @@ type PlanDrillResponse struct {
 
 func (x *PlanDrillResponse) Reset() {
 	*x = PlanDrillResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[66]
+	mi := &file_federator_v1_operator_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5395,7 +3927,7 @@ func (x *PlanDrillResponse) String() string {
 func (*PlanDrillResponse) ProtoMessage() {}
 
 func (x *PlanDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[66]
+	mi := &file_federator_v1_operator_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +3940,7 @@ func (x *PlanDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDrillResponse.ProtoReflect.Descriptor instead.
 func (*PlanDrillResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{66}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PlanDrillResponse) GetPlan() []byte {
@@ -5437,7 +3969,7 @@ type StartDrillRequest struct {
 
 func (x *StartDrillRequest) Reset() {
 	*x = StartDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[67]
+	mi := &file_federator_v1_operator_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5449,7 +3981,7 @@ func (x *StartDrillRequest) String() string {
 func (*StartDrillRequest) ProtoMessage() {}
 
 func (x *StartDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[67]
+	mi := &file_federator_v1_operator_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5462,7 +3994,7 @@ func (x *StartDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartDrillRequest.ProtoReflect.Descriptor instead.
 func (*StartDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{67}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StartDrillRequest) GetSpec() []byte {
@@ -5484,7 +4016,7 @@ type StopDrillRequest struct {
 
 func (x *StopDrillRequest) Reset() {
 	*x = StopDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[68]
+	mi := &file_federator_v1_operator_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5496,7 +4028,7 @@ func (x *StopDrillRequest) String() string {
 func (*StopDrillRequest) ProtoMessage() {}
 
 func (x *StopDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[68]
+	mi := &file_federator_v1_operator_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5509,7 +4041,7 @@ func (x *StopDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopDrillRequest.ProtoReflect.Descriptor instead.
 func (*StopDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{68}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StopDrillRequest) GetId() string {
@@ -5537,7 +4069,7 @@ type ExtendDrillRequest struct {
 
 func (x *ExtendDrillRequest) Reset() {
 	*x = ExtendDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[69]
+	mi := &file_federator_v1_operator_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5549,7 +4081,7 @@ func (x *ExtendDrillRequest) String() string {
 func (*ExtendDrillRequest) ProtoMessage() {}
 
 func (x *ExtendDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[69]
+	mi := &file_federator_v1_operator_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5562,7 +4094,7 @@ func (x *ExtendDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendDrillRequest.ProtoReflect.Descriptor instead.
 func (*ExtendDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{69}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExtendDrillRequest) GetId() string {
@@ -5590,7 +4122,7 @@ type ListDrillsRequest struct {
 
 func (x *ListDrillsRequest) Reset() {
 	*x = ListDrillsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[70]
+	mi := &file_federator_v1_operator_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5602,7 +4134,7 @@ func (x *ListDrillsRequest) String() string {
 func (*ListDrillsRequest) ProtoMessage() {}
 
 func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[70]
+	mi := &file_federator_v1_operator_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5615,7 +4147,7 @@ func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrillsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{70}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListDrillsRequest) GetPage() *Page {
@@ -5637,7 +4169,7 @@ type ListDrillsResponse struct {
 
 func (x *ListDrillsResponse) Reset() {
 	*x = ListDrillsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[71]
+	mi := &file_federator_v1_operator_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5649,7 +4181,7 @@ func (x *ListDrillsResponse) String() string {
 func (*ListDrillsResponse) ProtoMessage() {}
 
 func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[71]
+	mi := &file_federator_v1_operator_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5662,7 +4194,7 @@ func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrillsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{71}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListDrillsResponse) GetDrills() []*DrillInfo {
@@ -5689,7 +4221,7 @@ type GetDrillRequest struct {
 
 func (x *GetDrillRequest) Reset() {
 	*x = GetDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[72]
+	mi := &file_federator_v1_operator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5701,7 +4233,7 @@ func (x *GetDrillRequest) String() string {
 func (*GetDrillRequest) ProtoMessage() {}
 
 func (x *GetDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[72]
+	mi := &file_federator_v1_operator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5714,7 +4246,7 @@ func (x *GetDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDrillRequest.ProtoReflect.Descriptor instead.
 func (*GetDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{72}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetDrillRequest) GetId() string {
@@ -5765,7 +4297,7 @@ type DrillInfo struct {
 
 func (x *DrillInfo) Reset() {
 	*x = DrillInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[73]
+	mi := &file_federator_v1_operator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5777,7 +4309,7 @@ func (x *DrillInfo) String() string {
 func (*DrillInfo) ProtoMessage() {}
 
 func (x *DrillInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[73]
+	mi := &file_federator_v1_operator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5790,7 +4322,7 @@ func (x *DrillInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillInfo.ProtoReflect.Descriptor instead.
 func (*DrillInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{73}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DrillInfo) GetId() string {
@@ -5979,7 +4511,7 @@ type DrillBallot struct {
 
 func (x *DrillBallot) Reset() {
 	*x = DrillBallot{}
-	mi := &file_federator_v1_operator_proto_msgTypes[74]
+	mi := &file_federator_v1_operator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5991,7 +4523,7 @@ func (x *DrillBallot) String() string {
 func (*DrillBallot) ProtoMessage() {}
 
 func (x *DrillBallot) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[74]
+	mi := &file_federator_v1_operator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6004,7 +4536,7 @@ func (x *DrillBallot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillBallot.ProtoReflect.Descriptor instead.
 func (*DrillBallot) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{74}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DrillBallot) GetRegion() string {
@@ -6067,7 +4599,7 @@ type DrillAck struct {
 
 func (x *DrillAck) Reset() {
 	*x = DrillAck{}
-	mi := &file_federator_v1_operator_proto_msgTypes[75]
+	mi := &file_federator_v1_operator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6079,7 +4611,7 @@ func (x *DrillAck) String() string {
 func (*DrillAck) ProtoMessage() {}
 
 func (x *DrillAck) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[75]
+	mi := &file_federator_v1_operator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6092,7 +4624,7 @@ func (x *DrillAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillAck.ProtoReflect.Descriptor instead.
 func (*DrillAck) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{75}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DrillAck) GetPhase() string {
@@ -6121,7 +4653,7 @@ type ReportDrillRequest struct {
 
 func (x *ReportDrillRequest) Reset() {
 	*x = ReportDrillRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[76]
+	mi := &file_federator_v1_operator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6133,7 +4665,7 @@ func (x *ReportDrillRequest) String() string {
 func (*ReportDrillRequest) ProtoMessage() {}
 
 func (x *ReportDrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[76]
+	mi := &file_federator_v1_operator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6146,7 +4678,7 @@ func (x *ReportDrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportDrillRequest.ProtoReflect.Descriptor instead.
 func (*ReportDrillRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{76}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReportDrillRequest) GetId() string {
@@ -6176,7 +4708,7 @@ type ReportDrillResponse struct {
 
 func (x *ReportDrillResponse) Reset() {
 	*x = ReportDrillResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[77]
+	mi := &file_federator_v1_operator_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6188,7 +4720,7 @@ func (x *ReportDrillResponse) String() string {
 func (*ReportDrillResponse) ProtoMessage() {}
 
 func (x *ReportDrillResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[77]
+	mi := &file_federator_v1_operator_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6201,7 +4733,7 @@ func (x *ReportDrillResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportDrillResponse.ProtoReflect.Descriptor instead.
 func (*ReportDrillResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{77}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReportDrillResponse) GetId() string {
@@ -6225,59 +4757,6 @@ func (x *ReportDrillResponse) GetVerdict() string {
 	return ""
 }
 
-// CreateGateRequest makes a gate, closed, or changes who may open it.
-type CreateGateRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Operators     []string               `protobuf:"bytes,2,rep,name=operators,proto3" json:"operators,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CreateGateRequest) Reset() {
-	*x = CreateGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[78]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CreateGateRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CreateGateRequest) ProtoMessage() {}
-
-func (x *CreateGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[78]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CreateGateRequest.ProtoReflect.Descriptor instead.
-func (*CreateGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{78}
-}
-
-func (x *CreateGateRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *CreateGateRequest) GetOperators() []string {
-	if x != nil {
-		return x.Operators
-	}
-	return nil
-}
-
 // OpenGateRequest opens a gate for 1 s to 24 h.
 type OpenGateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6289,7 +4768,7 @@ type OpenGateRequest struct {
 
 func (x *OpenGateRequest) Reset() {
 	*x = OpenGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[79]
+	mi := &file_federator_v1_operator_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6301,7 +4780,7 @@ func (x *OpenGateRequest) String() string {
 func (*OpenGateRequest) ProtoMessage() {}
 
 func (x *OpenGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[79]
+	mi := &file_federator_v1_operator_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6314,7 +4793,7 @@ func (x *OpenGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenGateRequest.ProtoReflect.Descriptor instead.
 func (*OpenGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{79}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *OpenGateRequest) GetName() string {
@@ -6341,7 +4820,7 @@ type CloseGateRequest struct {
 
 func (x *CloseGateRequest) Reset() {
 	*x = CloseGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[80]
+	mi := &file_federator_v1_operator_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6353,7 +4832,7 @@ func (x *CloseGateRequest) String() string {
 func (*CloseGateRequest) ProtoMessage() {}
 
 func (x *CloseGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[80]
+	mi := &file_federator_v1_operator_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6366,7 +4845,7 @@ func (x *CloseGateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseGateRequest.ProtoReflect.Descriptor instead.
 func (*CloseGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{80}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CloseGateRequest) GetName() string {
@@ -6387,7 +4866,7 @@ type ListGatesRequest struct {
 
 func (x *ListGatesRequest) Reset() {
 	*x = ListGatesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[81]
+	mi := &file_federator_v1_operator_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +4878,7 @@ func (x *ListGatesRequest) String() string {
 func (*ListGatesRequest) ProtoMessage() {}
 
 func (x *ListGatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[81]
+	mi := &file_federator_v1_operator_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +4891,7 @@ func (x *ListGatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGatesRequest.ProtoReflect.Descriptor instead.
 func (*ListGatesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{81}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListGatesRequest) GetPage() *Page {
@@ -6435,7 +4914,7 @@ type ListGatesResponse struct {
 
 func (x *ListGatesResponse) Reset() {
 	*x = ListGatesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[82]
+	mi := &file_federator_v1_operator_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6447,7 +4926,7 @@ func (x *ListGatesResponse) String() string {
 func (*ListGatesResponse) ProtoMessage() {}
 
 func (x *ListGatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[82]
+	mi := &file_federator_v1_operator_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6460,7 +4939,7 @@ func (x *ListGatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGatesResponse.ProtoReflect.Descriptor instead.
 func (*ListGatesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{82}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListGatesResponse) GetGates() []*GateInfo {
@@ -6495,7 +4974,7 @@ type GateInfo struct {
 
 func (x *GateInfo) Reset() {
 	*x = GateInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[83]
+	mi := &file_federator_v1_operator_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6507,7 +4986,7 @@ func (x *GateInfo) String() string {
 func (*GateInfo) ProtoMessage() {}
 
 func (x *GateInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[83]
+	mi := &file_federator_v1_operator_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6520,7 +4999,7 @@ func (x *GateInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GateInfo.ProtoReflect.Descriptor instead.
 func (*GateInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{83}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GateInfo) GetName() string {
@@ -6579,211 +5058,6 @@ func (x *GateInfo) GetMissing() bool {
 	return false
 }
 
-// DeleteGateRequest names one.
-type DeleteGateRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteGateRequest) Reset() {
-	*x = DeleteGateRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[84]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteGateRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteGateRequest) ProtoMessage() {}
-
-func (x *DeleteGateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[84]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteGateRequest.ProtoReflect.Descriptor instead.
-func (*DeleteGateRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{84}
-}
-
-func (x *DeleteGateRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-// DeleteGateResponse has no fields.
-type DeleteGateResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteGateResponse) Reset() {
-	*x = DeleteGateResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[85]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteGateResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteGateResponse) ProtoMessage() {}
-
-func (x *DeleteGateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[85]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteGateResponse.ProtoReflect.Descriptor instead.
-func (*DeleteGateResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{85}
-}
-
-// ApplyScheduleRequest writes one. Spec is at most 64 KiB of strict JSON of
-// catalog.Schedule; without a region it is that of the answering replica.
-type ApplyScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Spec          []byte                 `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
-	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ApplyScheduleRequest) Reset() {
-	*x = ApplyScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[86]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ApplyScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ApplyScheduleRequest) ProtoMessage() {}
-
-func (x *ApplyScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[86]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ApplyScheduleRequest.ProtoReflect.Descriptor instead.
-func (*ApplyScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{86}
-}
-
-func (x *ApplyScheduleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *ApplyScheduleRequest) GetSpec() []byte {
-	if x != nil {
-		return x.Spec
-	}
-	return nil
-}
-
-func (x *ApplyScheduleRequest) GetDryRun() bool {
-	if x != nil {
-		return x.DryRun
-	}
-	return false
-}
-
-// ApplyScheduleResponse tells what changed: created, changed or unchanged.
-type ApplyScheduleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Schedule      *ScheduleInfo          `protobuf:"bytes,1,opt,name=schedule,proto3" json:"schedule,omitempty"`
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	Warnings      []string               `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ApplyScheduleResponse) Reset() {
-	*x = ApplyScheduleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[87]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ApplyScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ApplyScheduleResponse) ProtoMessage() {}
-
-func (x *ApplyScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[87]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ApplyScheduleResponse.ProtoReflect.Descriptor instead.
-func (*ApplyScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{87}
-}
-
-func (x *ApplyScheduleResponse) GetSchedule() *ScheduleInfo {
-	if x != nil {
-		return x.Schedule
-	}
-	return nil
-}
-
-func (x *ApplyScheduleResponse) GetAction() string {
-	if x != nil {
-		return x.Action
-	}
-	return ""
-}
-
-func (x *ApplyScheduleResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
-}
-
 // ListSchedulesRequest asks for all.
 type ListSchedulesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6795,7 +5069,7 @@ type ListSchedulesRequest struct {
 
 func (x *ListSchedulesRequest) Reset() {
 	*x = ListSchedulesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[88]
+	mi := &file_federator_v1_operator_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6807,7 +5081,7 @@ func (x *ListSchedulesRequest) String() string {
 func (*ListSchedulesRequest) ProtoMessage() {}
 
 func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[88]
+	mi := &file_federator_v1_operator_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6820,7 +5094,7 @@ func (x *ListSchedulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesRequest.ProtoReflect.Descriptor instead.
 func (*ListSchedulesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{88}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListSchedulesRequest) GetPage() *Page {
@@ -6842,7 +5116,7 @@ type ListSchedulesResponse struct {
 
 func (x *ListSchedulesResponse) Reset() {
 	*x = ListSchedulesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[89]
+	mi := &file_federator_v1_operator_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6854,7 +5128,7 @@ func (x *ListSchedulesResponse) String() string {
 func (*ListSchedulesResponse) ProtoMessage() {}
 
 func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[89]
+	mi := &file_federator_v1_operator_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6867,7 +5141,7 @@ func (x *ListSchedulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSchedulesResponse.ProtoReflect.Descriptor instead.
 func (*ListSchedulesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{89}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListSchedulesResponse) GetSchedules() []*ScheduleInfo {
@@ -6905,7 +5179,7 @@ type ScheduleInfo struct {
 
 func (x *ScheduleInfo) Reset() {
 	*x = ScheduleInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[90]
+	mi := &file_federator_v1_operator_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6917,7 +5191,7 @@ func (x *ScheduleInfo) String() string {
 func (*ScheduleInfo) ProtoMessage() {}
 
 func (x *ScheduleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[90]
+	mi := &file_federator_v1_operator_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6930,7 +5204,7 @@ func (x *ScheduleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleInfo.ProtoReflect.Descriptor instead.
 func (*ScheduleInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{90}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ScheduleInfo) GetName() string {
@@ -7003,88 +5277,6 @@ func (x *ScheduleInfo) GetSpecJson() *structpb.Value {
 	return nil
 }
 
-// DeleteScheduleRequest names one.
-type DeleteScheduleRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteScheduleRequest) Reset() {
-	*x = DeleteScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[91]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteScheduleRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteScheduleRequest) ProtoMessage() {}
-
-func (x *DeleteScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[91]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteScheduleRequest.ProtoReflect.Descriptor instead.
-func (*DeleteScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{91}
-}
-
-func (x *DeleteScheduleRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-// DeleteScheduleResponse has no fields.
-type DeleteScheduleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteScheduleResponse) Reset() {
-	*x = DeleteScheduleResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[92]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteScheduleResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteScheduleResponse) ProtoMessage() {}
-
-func (x *DeleteScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[92]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteScheduleResponse.ProtoReflect.Descriptor instead.
-func (*DeleteScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{92}
-}
-
 // RunScheduleRequest names one.
 type RunScheduleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7096,7 +5288,7 @@ type RunScheduleRequest struct {
 
 func (x *RunScheduleRequest) Reset() {
 	*x = RunScheduleRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[93]
+	mi := &file_federator_v1_operator_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7108,7 +5300,7 @@ func (x *RunScheduleRequest) String() string {
 func (*RunScheduleRequest) ProtoMessage() {}
 
 func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[93]
+	mi := &file_federator_v1_operator_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7121,7 +5313,7 @@ func (x *RunScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunScheduleRequest.ProtoReflect.Descriptor instead.
 func (*RunScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{93}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RunScheduleRequest) GetName() string {
@@ -7136,283 +5328,6 @@ func (x *RunScheduleRequest) GetForce() bool {
 		return x.Force
 	}
 	return false
-}
-
-// ApplyServicesRequest brings services of a cluster of the region. Document has
-// the format of the services file (YAML or JSON), at most 4 MiB.
-type ApplyServicesRequest struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Cluster  string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Document []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
-	// Delete what the operator applied before and the document does not have.
-	Prune  bool `protobuf:"varint,3,opt,name=prune,proto3" json:"prune,omitempty"`
-	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// The files that the document names, such as caFile of a check, by the path that it
-	// has there.
-	Files         map[string][]byte `protobuf:"bytes,5,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ApplyServicesRequest) Reset() {
-	*x = ApplyServicesRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[94]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ApplyServicesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ApplyServicesRequest) ProtoMessage() {}
-
-func (x *ApplyServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[94]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ApplyServicesRequest.ProtoReflect.Descriptor instead.
-func (*ApplyServicesRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{94}
-}
-
-func (x *ApplyServicesRequest) GetCluster() string {
-	if x != nil {
-		return x.Cluster
-	}
-	return ""
-}
-
-func (x *ApplyServicesRequest) GetDocument() []byte {
-	if x != nil {
-		return x.Document
-	}
-	return nil
-}
-
-func (x *ApplyServicesRequest) GetPrune() bool {
-	if x != nil {
-		return x.Prune
-	}
-	return false
-}
-
-func (x *ApplyServicesRequest) GetDryRun() bool {
-	if x != nil {
-		return x.DryRun
-	}
-	return false
-}
-
-func (x *ApplyServicesRequest) GetFiles() map[string][]byte {
-	if x != nil {
-		return x.Files
-	}
-	return nil
-}
-
-// ApplyServicesResponse tells what changed.
-type ApplyServicesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Changes       []*ServiceChange       `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
-	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ApplyServicesResponse) Reset() {
-	*x = ApplyServicesResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[95]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ApplyServicesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ApplyServicesResponse) ProtoMessage() {}
-
-func (x *ApplyServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[95]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ApplyServicesResponse.ProtoReflect.Descriptor instead.
-func (*ApplyServicesResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{95}
-}
-
-func (x *ApplyServicesResponse) GetChanges() []*ServiceChange {
-	if x != nil {
-		return x.Changes
-	}
-	return nil
-}
-
-func (x *ApplyServicesResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
-}
-
-// ServiceChange is one of created, changed, unchanged or deleted.
-type ServiceChange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ServiceChange) Reset() {
-	*x = ServiceChange{}
-	mi := &file_federator_v1_operator_proto_msgTypes[96]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ServiceChange) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ServiceChange) ProtoMessage() {}
-
-func (x *ServiceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[96]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ServiceChange.ProtoReflect.Descriptor instead.
-func (*ServiceChange) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{96}
-}
-
-func (x *ServiceChange) GetService() string {
-	if x != nil {
-		return x.Service
-	}
-	return ""
-}
-
-func (x *ServiceChange) GetAction() string {
-	if x != nil {
-		return x.Action
-	}
-	return ""
-}
-
-// DeleteServiceRequest names a service that an operator applied.
-type DeleteServiceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteServiceRequest) Reset() {
-	*x = DeleteServiceRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[97]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteServiceRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteServiceRequest) ProtoMessage() {}
-
-func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[97]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteServiceRequest.ProtoReflect.Descriptor instead.
-func (*DeleteServiceRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{97}
-}
-
-func (x *DeleteServiceRequest) GetCluster() string {
-	if x != nil {
-		return x.Cluster
-	}
-	return ""
-}
-
-func (x *DeleteServiceRequest) GetService() string {
-	if x != nil {
-		return x.Service
-	}
-	return ""
-}
-
-// DeleteServiceResponse has no fields.
-type DeleteServiceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteServiceResponse) Reset() {
-	*x = DeleteServiceResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[98]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteServiceResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteServiceResponse) ProtoMessage() {}
-
-func (x *DeleteServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[98]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteServiceResponse.ProtoReflect.Descriptor instead.
-func (*DeleteServiceResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{98}
 }
 
 // CreateTokenRequest asks for a join token.
@@ -7430,7 +5345,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[99]
+	mi := &file_federator_v1_operator_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7442,7 +5357,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[99]
+	mi := &file_federator_v1_operator_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7455,7 +5370,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{99}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CreateTokenRequest) GetTtl() *durationpb.Duration {
@@ -7497,7 +5412,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[100]
+	mi := &file_federator_v1_operator_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7509,7 +5424,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[100]
+	mi := &file_federator_v1_operator_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7522,7 +5437,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{100}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -7560,7 +5475,7 @@ type TokenInfo struct {
 
 func (x *TokenInfo) Reset() {
 	*x = TokenInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[101]
+	mi := &file_federator_v1_operator_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7572,7 +5487,7 @@ func (x *TokenInfo) String() string {
 func (*TokenInfo) ProtoMessage() {}
 
 func (x *TokenInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[101]
+	mi := &file_federator_v1_operator_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7585,7 +5500,7 @@ func (x *TokenInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenInfo.ProtoReflect.Descriptor instead.
 func (*TokenInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{101}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *TokenInfo) GetId() string {
@@ -7669,7 +5584,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[102]
+	mi := &file_federator_v1_operator_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7681,7 +5596,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[102]
+	mi := &file_federator_v1_operator_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7694,7 +5609,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{102}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListTokensRequest) GetPage() *Page {
@@ -7716,7 +5631,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[103]
+	mi := &file_federator_v1_operator_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7728,7 +5643,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[103]
+	mi := &file_federator_v1_operator_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7741,7 +5656,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{103}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListTokensResponse) GetTokens() []*TokenInfo {
@@ -7768,7 +5683,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[104]
+	mi := &file_federator_v1_operator_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7780,7 +5695,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[104]
+	mi := &file_federator_v1_operator_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7793,7 +5708,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{104}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7812,7 +5727,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[105]
+	mi := &file_federator_v1_operator_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7824,7 +5739,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[105]
+	mi := &file_federator_v1_operator_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7837,7 +5752,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{105}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{69}
 }
 
 // CreateOperatorRequest grants a role to a name, and signs its key.
@@ -7857,7 +5772,7 @@ type CreateOperatorRequest struct {
 
 func (x *CreateOperatorRequest) Reset() {
 	*x = CreateOperatorRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[106]
+	mi := &file_federator_v1_operator_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7869,7 +5784,7 @@ func (x *CreateOperatorRequest) String() string {
 func (*CreateOperatorRequest) ProtoMessage() {}
 
 func (x *CreateOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[106]
+	mi := &file_federator_v1_operator_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7882,7 +5797,7 @@ func (x *CreateOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateOperatorRequest.ProtoReflect.Descriptor instead.
 func (*CreateOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{106}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CreateOperatorRequest) GetName() string {
@@ -7936,7 +5851,7 @@ type CreateOperatorResponse struct {
 
 func (x *CreateOperatorResponse) Reset() {
 	*x = CreateOperatorResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[107]
+	mi := &file_federator_v1_operator_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7948,7 +5863,7 @@ func (x *CreateOperatorResponse) String() string {
 func (*CreateOperatorResponse) ProtoMessage() {}
 
 func (x *CreateOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[107]
+	mi := &file_federator_v1_operator_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7961,7 +5876,7 @@ func (x *CreateOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateOperatorResponse.ProtoReflect.Descriptor instead.
 func (*CreateOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{107}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CreateOperatorResponse) GetChain() [][]byte {
@@ -8018,7 +5933,7 @@ type OperatorInfo struct {
 
 func (x *OperatorInfo) Reset() {
 	*x = OperatorInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[108]
+	mi := &file_federator_v1_operator_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8030,7 +5945,7 @@ func (x *OperatorInfo) String() string {
 func (*OperatorInfo) ProtoMessage() {}
 
 func (x *OperatorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[108]
+	mi := &file_federator_v1_operator_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8043,7 +5958,7 @@ func (x *OperatorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorInfo.ProtoReflect.Descriptor instead.
 func (*OperatorInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{108}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *OperatorInfo) GetName() string {
@@ -8078,7 +5993,7 @@ type ListOperatorsRequest struct {
 
 func (x *ListOperatorsRequest) Reset() {
 	*x = ListOperatorsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[109]
+	mi := &file_federator_v1_operator_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8090,7 +6005,7 @@ func (x *ListOperatorsRequest) String() string {
 func (*ListOperatorsRequest) ProtoMessage() {}
 
 func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[109]
+	mi := &file_federator_v1_operator_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8103,7 +6018,7 @@ func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{109}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListOperatorsRequest) GetPage() *Page {
@@ -8125,7 +6040,7 @@ type ListOperatorsResponse struct {
 
 func (x *ListOperatorsResponse) Reset() {
 	*x = ListOperatorsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[110]
+	mi := &file_federator_v1_operator_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8137,7 +6052,7 @@ func (x *ListOperatorsResponse) String() string {
 func (*ListOperatorsResponse) ProtoMessage() {}
 
 func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[110]
+	mi := &file_federator_v1_operator_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8150,7 +6065,7 @@ func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{110}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListOperatorsResponse) GetOperators() []*OperatorInfo {
@@ -8177,7 +6092,7 @@ type DeleteOperatorRequest struct {
 
 func (x *DeleteOperatorRequest) Reset() {
 	*x = DeleteOperatorRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[111]
+	mi := &file_federator_v1_operator_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8189,7 +6104,7 @@ func (x *DeleteOperatorRequest) String() string {
 func (*DeleteOperatorRequest) ProtoMessage() {}
 
 func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[111]
+	mi := &file_federator_v1_operator_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8202,7 +6117,7 @@ func (x *DeleteOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{111}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DeleteOperatorRequest) GetName() string {
@@ -8221,7 +6136,7 @@ type DeleteOperatorResponse struct {
 
 func (x *DeleteOperatorResponse) Reset() {
 	*x = DeleteOperatorResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[112]
+	mi := &file_federator_v1_operator_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8233,7 +6148,7 @@ func (x *DeleteOperatorResponse) String() string {
 func (*DeleteOperatorResponse) ProtoMessage() {}
 
 func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[112]
+	mi := &file_federator_v1_operator_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8246,7 +6161,7 @@ func (x *DeleteOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteOperatorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{112}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{76}
 }
 
 // LeaveRequest names a replica of the called one's region; empty means itself.
@@ -8263,7 +6178,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[113]
+	mi := &file_federator_v1_operator_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8275,7 +6190,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[113]
+	mi := &file_federator_v1_operator_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8288,7 +6203,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{113}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LeaveRequest) GetName() string {
@@ -8323,7 +6238,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[114]
+	mi := &file_federator_v1_operator_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8335,7 +6250,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[114]
+	mi := &file_federator_v1_operator_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8348,7 +6263,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{114}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *LeaveResponse) GetVoters() []string {
@@ -8377,7 +6292,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[115]
+	mi := &file_federator_v1_operator_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8389,7 +6304,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[115]
+	mi := &file_federator_v1_operator_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8402,7 +6317,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{115}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *BackupRequest) GetRecipients() []string {
@@ -8427,7 +6342,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[116]
+	mi := &file_federator_v1_operator_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8439,7 +6354,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[116]
+	mi := &file_federator_v1_operator_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8452,7 +6367,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{116}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -8485,7 +6400,7 @@ type KeyringStatusRequest struct {
 
 func (x *KeyringStatusRequest) Reset() {
 	*x = KeyringStatusRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[117]
+	mi := &file_federator_v1_operator_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8497,7 +6412,7 @@ func (x *KeyringStatusRequest) String() string {
 func (*KeyringStatusRequest) ProtoMessage() {}
 
 func (x *KeyringStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[117]
+	mi := &file_federator_v1_operator_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8510,7 +6425,7 @@ func (x *KeyringStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringStatusRequest.ProtoReflect.Descriptor instead.
 func (*KeyringStatusRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{117}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{81}
 }
 
 // KeyringStatusResponse never holds a key, only fingerprints.
@@ -8526,7 +6441,7 @@ type KeyringStatusResponse struct {
 
 func (x *KeyringStatusResponse) Reset() {
 	*x = KeyringStatusResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[118]
+	mi := &file_federator_v1_operator_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8538,7 +6453,7 @@ func (x *KeyringStatusResponse) String() string {
 func (*KeyringStatusResponse) ProtoMessage() {}
 
 func (x *KeyringStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[118]
+	mi := &file_federator_v1_operator_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8551,7 +6466,7 @@ func (x *KeyringStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringStatusResponse.ProtoReflect.Descriptor instead.
 func (*KeyringStatusResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{118}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *KeyringStatusResponse) GetVersion() uint64 {
@@ -8588,7 +6503,7 @@ type KeyInfo struct {
 
 func (x *KeyInfo) Reset() {
 	*x = KeyInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	mi := &file_federator_v1_operator_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8600,7 +6515,7 @@ func (x *KeyInfo) String() string {
 func (*KeyInfo) ProtoMessage() {}
 
 func (x *KeyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[119]
+	mi := &file_federator_v1_operator_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8613,7 +6528,7 @@ func (x *KeyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyInfo.ProtoReflect.Descriptor instead.
 func (*KeyInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{119}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *KeyInfo) GetFingerprint() string {
@@ -8648,7 +6563,7 @@ type RotateKeyringRequest struct {
 
 func (x *RotateKeyringRequest) Reset() {
 	*x = RotateKeyringRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	mi := &file_federator_v1_operator_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8660,7 +6575,7 @@ func (x *RotateKeyringRequest) String() string {
 func (*RotateKeyringRequest) ProtoMessage() {}
 
 func (x *RotateKeyringRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[120]
+	mi := &file_federator_v1_operator_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8673,7 +6588,7 @@ func (x *RotateKeyringRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeyringRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeyringRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{120}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RotateKeyringRequest) GetWithout() []string {
@@ -8692,7 +6607,7 @@ type GetTrustRequest struct {
 
 func (x *GetTrustRequest) Reset() {
 	*x = GetTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8704,7 +6619,7 @@ func (x *GetTrustRequest) String() string {
 func (*GetTrustRequest) ProtoMessage() {}
 
 func (x *GetTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[121]
+	mi := &file_federator_v1_operator_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8717,7 +6632,7 @@ func (x *GetTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrustRequest.ProtoReflect.Descriptor instead.
 func (*GetTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{121}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{85}
 }
 
 // GetTrustResponse is public, but whoever is told it has to get it unaltered.
@@ -8739,7 +6654,7 @@ type GetTrustResponse struct {
 
 func (x *GetTrustResponse) Reset() {
 	*x = GetTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8751,7 +6666,7 @@ func (x *GetTrustResponse) String() string {
 func (*GetTrustResponse) ProtoMessage() {}
 
 func (x *GetTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[122]
+	mi := &file_federator_v1_operator_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8764,7 +6679,7 @@ func (x *GetTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTrustResponse.ProtoReflect.Descriptor instead.
 func (*GetTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{122}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *GetTrustResponse) GetTrustDomain() string {
@@ -8821,7 +6736,7 @@ type SignSVIDRequest struct {
 
 func (x *SignSVIDRequest) Reset() {
 	*x = SignSVIDRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8833,7 +6748,7 @@ func (x *SignSVIDRequest) String() string {
 func (*SignSVIDRequest) ProtoMessage() {}
 
 func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[123]
+	mi := &file_federator_v1_operator_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8846,7 +6761,7 @@ func (x *SignSVIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignSVIDRequest.ProtoReflect.Descriptor instead.
 func (*SignSVIDRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{123}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SignSVIDRequest) GetCsr() []byte {
@@ -8877,7 +6792,7 @@ type SignSVIDResponse struct {
 
 func (x *SignSVIDResponse) Reset() {
 	*x = SignSVIDResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8889,7 +6804,7 @@ func (x *SignSVIDResponse) String() string {
 func (*SignSVIDResponse) ProtoMessage() {}
 
 func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[124]
+	mi := &file_federator_v1_operator_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8902,7 +6817,7 @@ func (x *SignSVIDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignSVIDResponse.ProtoReflect.Descriptor instead.
 func (*SignSVIDResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{124}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SignSVIDResponse) GetChain() [][]byte {
@@ -8948,7 +6863,7 @@ type CreateMachineTokenRequest struct {
 
 func (x *CreateMachineTokenRequest) Reset() {
 	*x = CreateMachineTokenRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8960,7 +6875,7 @@ func (x *CreateMachineTokenRequest) String() string {
 func (*CreateMachineTokenRequest) ProtoMessage() {}
 
 func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[125]
+	mi := &file_federator_v1_operator_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8973,7 +6888,7 @@ func (x *CreateMachineTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMachineTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateMachineTokenRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{125}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CreateMachineTokenRequest) GetWorkload() string {
@@ -9036,7 +6951,7 @@ type CreateMachineTokenResponse struct {
 
 func (x *CreateMachineTokenResponse) Reset() {
 	*x = CreateMachineTokenResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9048,7 +6963,7 @@ func (x *CreateMachineTokenResponse) String() string {
 func (*CreateMachineTokenResponse) ProtoMessage() {}
 
 func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[126]
+	mi := &file_federator_v1_operator_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9061,7 +6976,7 @@ func (x *CreateMachineTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMachineTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateMachineTokenResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{126}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CreateMachineTokenResponse) GetToken() string {
@@ -9101,7 +7016,7 @@ type MachineTokenInfo struct {
 
 func (x *MachineTokenInfo) Reset() {
 	*x = MachineTokenInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9113,7 +7028,7 @@ func (x *MachineTokenInfo) String() string {
 func (*MachineTokenInfo) ProtoMessage() {}
 
 func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[127]
+	mi := &file_federator_v1_operator_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9126,7 +7041,7 @@ func (x *MachineTokenInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineTokenInfo.ProtoReflect.Descriptor instead.
 func (*MachineTokenInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{127}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *MachineTokenInfo) GetId() string {
@@ -9217,7 +7132,7 @@ type ListMachineTokensRequest struct {
 
 func (x *ListMachineTokensRequest) Reset() {
 	*x = ListMachineTokensRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9229,7 +7144,7 @@ func (x *ListMachineTokensRequest) String() string {
 func (*ListMachineTokensRequest) ProtoMessage() {}
 
 func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[128]
+	mi := &file_federator_v1_operator_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9242,7 +7157,7 @@ func (x *ListMachineTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachineTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListMachineTokensRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{128}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListMachineTokensRequest) GetPage() *Page {
@@ -9264,7 +7179,7 @@ type ListMachineTokensResponse struct {
 
 func (x *ListMachineTokensResponse) Reset() {
 	*x = ListMachineTokensResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9276,7 +7191,7 @@ func (x *ListMachineTokensResponse) String() string {
 func (*ListMachineTokensResponse) ProtoMessage() {}
 
 func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[129]
+	mi := &file_federator_v1_operator_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9289,7 +7204,7 @@ func (x *ListMachineTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachineTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListMachineTokensResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{129}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListMachineTokensResponse) GetTokens() []*MachineTokenInfo {
@@ -9328,7 +7243,7 @@ type PutTrustDomainRequest struct {
 
 func (x *PutTrustDomainRequest) Reset() {
 	*x = PutTrustDomainRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9340,7 +7255,7 @@ func (x *PutTrustDomainRequest) String() string {
 func (*PutTrustDomainRequest) ProtoMessage() {}
 
 func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[130]
+	mi := &file_federator_v1_operator_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9353,7 +7268,7 @@ func (x *PutTrustDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTrustDomainRequest.ProtoReflect.Descriptor instead.
 func (*PutTrustDomainRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{130}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PutTrustDomainRequest) GetName() string {
@@ -9430,7 +7345,7 @@ type TrustDomainInfo struct {
 
 func (x *TrustDomainInfo) Reset() {
 	*x = TrustDomainInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	mi := &file_federator_v1_operator_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9442,7 +7357,7 @@ func (x *TrustDomainInfo) String() string {
 func (*TrustDomainInfo) ProtoMessage() {}
 
 func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[131]
+	mi := &file_federator_v1_operator_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9455,7 +7370,7 @@ func (x *TrustDomainInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomainInfo.ProtoReflect.Descriptor instead.
 func (*TrustDomainInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{131}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *TrustDomainInfo) GetName() string {
@@ -9551,7 +7466,7 @@ type ListTrustDomainsRequest struct {
 
 func (x *ListTrustDomainsRequest) Reset() {
 	*x = ListTrustDomainsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[132]
+	mi := &file_federator_v1_operator_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9563,7 +7478,7 @@ func (x *ListTrustDomainsRequest) String() string {
 func (*ListTrustDomainsRequest) ProtoMessage() {}
 
 func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[132]
+	mi := &file_federator_v1_operator_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9576,7 +7491,7 @@ func (x *ListTrustDomainsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrustDomainsRequest.ProtoReflect.Descriptor instead.
 func (*ListTrustDomainsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{132}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{96}
 }
 
 // ListTrustDomainsResponse lists them by name.
@@ -9589,7 +7504,7 @@ type ListTrustDomainsResponse struct {
 
 func (x *ListTrustDomainsResponse) Reset() {
 	*x = ListTrustDomainsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[133]
+	mi := &file_federator_v1_operator_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9601,7 +7516,7 @@ func (x *ListTrustDomainsResponse) String() string {
 func (*ListTrustDomainsResponse) ProtoMessage() {}
 
 func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[133]
+	mi := &file_federator_v1_operator_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9614,7 +7529,7 @@ func (x *ListTrustDomainsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTrustDomainsResponse.ProtoReflect.Descriptor instead.
 func (*ListTrustDomainsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{133}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListTrustDomainsResponse) GetTrustDomains() []*TrustDomainInfo {
@@ -9622,88 +7537,6 @@ func (x *ListTrustDomainsResponse) GetTrustDomains() []*TrustDomainInfo {
 		return x.TrustDomains
 	}
 	return nil
-}
-
-// DeleteTrustDomainRequest names the trust domain.
-type DeleteTrustDomainRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteTrustDomainRequest) Reset() {
-	*x = DeleteTrustDomainRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[134]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteTrustDomainRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteTrustDomainRequest) ProtoMessage() {}
-
-func (x *DeleteTrustDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[134]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteTrustDomainRequest.ProtoReflect.Descriptor instead.
-func (*DeleteTrustDomainRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{134}
-}
-
-func (x *DeleteTrustDomainRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-// DeleteTrustDomainResponse has no fields.
-type DeleteTrustDomainResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DeleteTrustDomainResponse) Reset() {
-	*x = DeleteTrustDomainResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[135]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DeleteTrustDomainResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DeleteTrustDomainResponse) ProtoMessage() {}
-
-func (x *DeleteTrustDomainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[135]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DeleteTrustDomainResponse.ProtoReflect.Descriptor instead.
-func (*DeleteTrustDomainResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{135}
 }
 
 // RequireMTLSRequest names ports by name or number.
@@ -9729,7 +7562,7 @@ type RequireMTLSRequest struct {
 
 func (x *RequireMTLSRequest) Reset() {
 	*x = RequireMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9741,7 +7574,7 @@ func (x *RequireMTLSRequest) String() string {
 func (*RequireMTLSRequest) ProtoMessage() {}
 
 func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[136]
+	mi := &file_federator_v1_operator_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9754,7 +7587,7 @@ func (x *RequireMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireMTLSRequest.ProtoReflect.Descriptor instead.
 func (*RequireMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{136}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RequireMTLSRequest) GetService() string {
@@ -9827,7 +7660,7 @@ type MTLSInfo struct {
 
 func (x *MTLSInfo) Reset() {
 	*x = MTLSInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9839,7 +7672,7 @@ func (x *MTLSInfo) String() string {
 func (*MTLSInfo) ProtoMessage() {}
 
 func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[137]
+	mi := &file_federator_v1_operator_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9852,7 +7685,7 @@ func (x *MTLSInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MTLSInfo.ProtoReflect.Descriptor instead.
 func (*MTLSInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{137}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *MTLSInfo) GetService() string {
@@ -9925,7 +7758,7 @@ type MTLSSource struct {
 
 func (x *MTLSSource) Reset() {
 	*x = MTLSSource{}
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9937,7 +7770,7 @@ func (x *MTLSSource) String() string {
 func (*MTLSSource) ProtoMessage() {}
 
 func (x *MTLSSource) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[138]
+	mi := &file_federator_v1_operator_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9950,7 +7783,7 @@ func (x *MTLSSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MTLSSource.ProtoReflect.Descriptor instead.
 func (*MTLSSource) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{138}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MTLSSource) GetCluster() string {
@@ -9985,7 +7818,7 @@ type ListMTLSRequest struct {
 
 func (x *ListMTLSRequest) Reset() {
 	*x = ListMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9997,7 +7830,7 @@ func (x *ListMTLSRequest) String() string {
 func (*ListMTLSRequest) ProtoMessage() {}
 
 func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[139]
+	mi := &file_federator_v1_operator_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10010,7 +7843,7 @@ func (x *ListMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSRequest.ProtoReflect.Descriptor instead.
 func (*ListMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{139}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListMTLSRequest) GetPage() *Page {
@@ -10034,7 +7867,7 @@ type ListMTLSResponse struct {
 
 func (x *ListMTLSResponse) Reset() {
 	*x = ListMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10046,7 +7879,7 @@ func (x *ListMTLSResponse) String() string {
 func (*ListMTLSResponse) ProtoMessage() {}
 
 func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[140]
+	mi := &file_federator_v1_operator_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10059,7 +7892,7 @@ func (x *ListMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMTLSResponse.ProtoReflect.Descriptor instead.
 func (*ListMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{140}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListMTLSResponse) GetPolicies() []*MTLSInfo {
@@ -10093,7 +7926,7 @@ type DeleteMTLSRequest struct {
 
 func (x *DeleteMTLSRequest) Reset() {
 	*x = DeleteMTLSRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10105,7 +7938,7 @@ func (x *DeleteMTLSRequest) String() string {
 func (*DeleteMTLSRequest) ProtoMessage() {}
 
 func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[141]
+	mi := &file_federator_v1_operator_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10118,7 +7951,7 @@ func (x *DeleteMTLSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{141}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DeleteMTLSRequest) GetService() string {
@@ -10141,7 +7974,7 @@ type DeleteMTLSResponse struct {
 
 func (x *DeleteMTLSResponse) Reset() {
 	*x = DeleteMTLSResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10153,7 +7986,7 @@ func (x *DeleteMTLSResponse) String() string {
 func (*DeleteMTLSResponse) ProtoMessage() {}
 
 func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[142]
+	mi := &file_federator_v1_operator_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10166,7 +7999,7 @@ func (x *DeleteMTLSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMTLSResponse.ProtoReflect.Descriptor instead.
 func (*DeleteMTLSResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{142}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DeleteMTLSResponse) GetRequiredBy() []string {
@@ -10192,7 +8025,7 @@ type ListXDSServersRequest struct {
 
 func (x *ListXDSServersRequest) Reset() {
 	*x = ListXDSServersRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10204,7 +8037,7 @@ func (x *ListXDSServersRequest) String() string {
 func (*ListXDSServersRequest) ProtoMessage() {}
 
 func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[143]
+	mi := &file_federator_v1_operator_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10217,7 +8050,7 @@ func (x *ListXDSServersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSServersRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{143}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{105}
 }
 
 // ListXDSServersResponse is what a bootstrap is made of.
@@ -10235,7 +8068,7 @@ type ListXDSServersResponse struct {
 
 func (x *ListXDSServersResponse) Reset() {
 	*x = ListXDSServersResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10247,7 +8080,7 @@ func (x *ListXDSServersResponse) String() string {
 func (*ListXDSServersResponse) ProtoMessage() {}
 
 func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[144]
+	mi := &file_federator_v1_operator_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10260,7 +8093,7 @@ func (x *ListXDSServersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSServersResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSServersResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{144}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListXDSServersResponse) GetTrustDomain() string {
@@ -10302,7 +8135,7 @@ type ListXDSClientsRequest struct {
 
 func (x *ListXDSClientsRequest) Reset() {
 	*x = ListXDSClientsRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10314,7 +8147,7 @@ func (x *ListXDSClientsRequest) String() string {
 func (*ListXDSClientsRequest) ProtoMessage() {}
 
 func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[145]
+	mi := &file_federator_v1_operator_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10327,7 +8160,7 @@ func (x *ListXDSClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{145}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListXDSClientsRequest) GetPage() *Page {
@@ -10351,7 +8184,7 @@ type ListXDSClientsResponse struct {
 
 func (x *ListXDSClientsResponse) Reset() {
 	*x = ListXDSClientsResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10363,7 +8196,7 @@ func (x *ListXDSClientsResponse) String() string {
 func (*ListXDSClientsResponse) ProtoMessage() {}
 
 func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[146]
+	mi := &file_federator_v1_operator_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10376,7 +8209,7 @@ func (x *ListXDSClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListXDSClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListXDSClientsResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{146}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListXDSClientsResponse) GetClients() []*XDSClient {
@@ -10417,7 +8250,7 @@ type RegionTrustInfo struct {
 
 func (x *RegionTrustInfo) Reset() {
 	*x = RegionTrustInfo{}
-	mi := &file_federator_v1_operator_proto_msgTypes[147]
+	mi := &file_federator_v1_operator_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10429,7 +8262,7 @@ func (x *RegionTrustInfo) String() string {
 func (*RegionTrustInfo) ProtoMessage() {}
 
 func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[147]
+	mi := &file_federator_v1_operator_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10442,7 +8275,7 @@ func (x *RegionTrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionTrustInfo.ProtoReflect.Descriptor instead.
 func (*RegionTrustInfo) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{147}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RegionTrustInfo) GetRegion() string {
@@ -10493,7 +8326,7 @@ type SetRegionTrustRequest struct {
 
 func (x *SetRegionTrustRequest) Reset() {
 	*x = SetRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[148]
+	mi := &file_federator_v1_operator_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10505,7 +8338,7 @@ func (x *SetRegionTrustRequest) String() string {
 func (*SetRegionTrustRequest) ProtoMessage() {}
 
 func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[148]
+	mi := &file_federator_v1_operator_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10518,7 +8351,7 @@ func (x *SetRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{148}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *SetRegionTrustRequest) GetAll() bool {
@@ -10552,7 +8385,7 @@ type SetRegionTrustResponse struct {
 
 func (x *SetRegionTrustResponse) Reset() {
 	*x = SetRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[149]
+	mi := &file_federator_v1_operator_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10564,7 +8397,7 @@ func (x *SetRegionTrustResponse) String() string {
 func (*SetRegionTrustResponse) ProtoMessage() {}
 
 func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[149]
+	mi := &file_federator_v1_operator_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10577,7 +8410,7 @@ func (x *SetRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*SetRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{149}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SetRegionTrustResponse) GetTrust() *RegionTrustInfo {
@@ -10597,7 +8430,7 @@ type ListRegionTrustRequest struct {
 
 func (x *ListRegionTrustRequest) Reset() {
 	*x = ListRegionTrustRequest{}
-	mi := &file_federator_v1_operator_proto_msgTypes[150]
+	mi := &file_federator_v1_operator_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10609,7 +8442,7 @@ func (x *ListRegionTrustRequest) String() string {
 func (*ListRegionTrustRequest) ProtoMessage() {}
 
 func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[150]
+	mi := &file_federator_v1_operator_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10622,7 +8455,7 @@ func (x *ListRegionTrustRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustRequest) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{150}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListRegionTrustRequest) GetPage() *Page {
@@ -10643,7 +8476,7 @@ type ListRegionTrustResponse struct {
 
 func (x *ListRegionTrustResponse) Reset() {
 	*x = ListRegionTrustResponse{}
-	mi := &file_federator_v1_operator_proto_msgTypes[151]
+	mi := &file_federator_v1_operator_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10655,7 +8488,7 @@ func (x *ListRegionTrustResponse) String() string {
 func (*ListRegionTrustResponse) ProtoMessage() {}
 
 func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_v1_operator_proto_msgTypes[151]
+	mi := &file_federator_v1_operator_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10668,7 +8501,7 @@ func (x *ListRegionTrustResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionTrustResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionTrustResponse) Descriptor() ([]byte, []int) {
-	return file_federator_v1_operator_proto_rawDescGZIP(), []int{151}
+	return file_federator_v1_operator_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListRegionTrustResponse) GetRegions() []*RegionTrustInfo {
@@ -11013,100 +8846,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"generation\x124\n" +
 	"\awritten\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\awritten\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x14\n" +
-	"\x05actor\x18\x04 \x01(\tR\x05actor\"\x97\x01\n" +
-	"\n" +
-	"PolicyInfo\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04spec\x18\x02 \x01(\fR\x04spec\x12,\n" +
-	"\x04meta\x18\x03 \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\x123\n" +
-	"\tspec_json\x18\x04 \x01(\v2\x16.google.protobuf.ValueR\bspecJson\"]\n" +
-	"\x13ListPoliciesRequest\x12\x1e\n" +
-	"\n" +
-	"consistent\x18\x01 \x01(\bR\n" +
-	"consistent\x12&\n" +
-	"\x04page\x18\x02 \x01(\v2\x12.federator.v1.PageR\x04page\"\xf0\x01\n" +
-	"\x14ListPoliciesResponse\x124\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x18.federator.v1.PolicyInfoR\bpolicies\x12J\n" +
-	"\x10cluster_policies\x18\x02 \x03(\v2\x1f.federator.v1.ClusterPolicyInfoR\x0fclusterPolicies\x129\n" +
-	"\x19cluster_policies_left_out\x18\x03 \x01(\rR\x16clusterPoliciesLeftOut\x12\x1b\n" +
-	"\tnext_page\x18\x04 \x01(\tR\bnextPage\"\xda\x02\n" +
-	"\x11ClusterPolicyInfo\x12\x18\n" +
-	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1c\n" +
-	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\x12\x18\n" +
-	"\aservice\x18\x04 \x01(\tR\aservice\x12\x12\n" +
-	"\x04spec\x18\x05 \x01(\fR\x04spec\x124\n" +
-	"\acreated\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12\x16\n" +
-	"\x06region\x18\a \x01(\tR\x06region\x12\x1a\n" +
-	"\bstanding\x18\b \x01(\tR\bstanding\x12\x16\n" +
-	"\x06winner\x18\t \x01(\tR\x06winner\x12\x14\n" +
-	"\x05rules\x18\n" +
-	" \x03(\tR\x05rules\x123\n" +
-	"\tspec_json\x18\v \x01(\v2\x16.google.protobuf.ValueR\bspecJson\"F\n" +
-	"\x10GetPolicyRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
-	"\n" +
-	"consistent\x18\x02 \x01(\bR\n" +
-	"consistent\"U\n" +
-	"\x12ApplyPolicyRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04spec\x18\x02 \x01(\fR\x04spec\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"{\n" +
-	"\x13ApplyPolicyResponse\x120\n" +
-	"\x06policy\x18\x01 \x01(\v2\x18.federator.v1.PolicyInfoR\x06policy\x12\x16\n" +
-	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\")\n" +
-	"\x13DeletePolicyRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x16\n" +
-	"\x14DeletePolicyResponse\"\xb5\x01\n" +
-	"\x0eExportRuleInfo\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04spec\x18\x02 \x01(\fR\x04spec\x12,\n" +
-	"\x04meta\x18\x03 \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\x12\x18\n" +
-	"\arefuses\x18\x04 \x01(\rR\arefuses\x123\n" +
-	"\tspec_json\x18\x05 \x01(\v2\x16.google.protobuf.ValueR\bspecJson\"`\n" +
-	"\x16ListExportRulesRequest\x12\x1e\n" +
-	"\n" +
-	"consistent\x18\x01 \x01(\bR\n" +
-	"consistent\x12&\n" +
-	"\x04page\x18\x02 \x01(\v2\x12.federator.v1.PageR\x04page\"j\n" +
-	"\x17ListExportRulesResponse\x122\n" +
-	"\x05rules\x18\x01 \x03(\v2\x1c.federator.v1.ExportRuleInfoR\x05rules\x12\x1b\n" +
-	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"J\n" +
-	"\x14GetExportRuleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
-	"\n" +
-	"consistent\x18\x02 \x01(\bR\n" +
-	"consistent\"|\n" +
-	"\x17ApplyExportRulesRequest\x122\n" +
-	"\x05rules\x18\x01 \x03(\v2\x1c.federator.v1.ExportRuleInfoR\x05rules\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x14\n" +
-	"\x05force\x18\x03 \x01(\bR\x05force\"\xc8\x01\n" +
-	"\x18ApplyExportRulesResponse\x124\n" +
-	"\x05rules\x18\x01 \x03(\v2\x1e.federator.v1.ExportRuleChangeR\x05rules\x12:\n" +
-	"\n" +
-	"takes_away\x18\x02 \x03(\v2\x1b.federator.v1.RefusedExportR\ttakesAway\x12:\n" +
-	"\n" +
-	"gives_back\x18\x03 \x03(\v2\x1b.federator.v1.RefusedExportR\tgivesBack\"Z\n" +
-	"\x10ExportRuleChange\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x8f\x01\n" +
-	"\rRefusedExport\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
-	"\acluster\x18\x02 \x01(\tR\acluster\x12\x16\n" +
-	"\x06region\x18\x03 \x01(\tR\x06region\x12\x14\n" +
-	"\x05rules\x18\x04 \x03(\tR\x05rules\x12\x1c\n" +
-	"\tendpoints\x18\x05 \x01(\rR\tendpoints\"\\\n" +
-	"\x17DeleteExportRuleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x14\n" +
-	"\x05force\x18\x03 \x01(\bR\x05force\"\x92\x01\n" +
-	"\x18DeleteExportRuleResponse\x12:\n" +
-	"\n" +
-	"takes_away\x18\x01 \x03(\v2\x1b.federator.v1.RefusedExportR\ttakesAway\x12:\n" +
-	"\n" +
-	"gives_back\x18\x02 \x03(\v2\x1b.federator.v1.RefusedExportR\tgivesBack\"H\n" +
+	"\x05actor\x18\x04 \x01(\tR\x05actor\"H\n" +
 	"\x12CheckExportRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\"\xcb\x01\n" +
@@ -11143,20 +8883,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\apercent\x18\x04 \x01(\x01R\apercent\x12#\n" +
 	"\rmoved_percent\x18\x05 \x01(\x01R\fmovedPercent\x12\x14\n" +
 	"\x05phase\x18\x06 \x01(\tR\x05phase\x12+\n" +
-	"\x11kubernetes_object\x18\a \x01(\tR\x10kubernetesObject\"@\n" +
-	"\x16ListEvacuationsRequest\x12&\n" +
-	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"v\n" +
-	"\x17ListEvacuationsResponse\x12>\n" +
-	"\vevacuations\x18\x01 \x03(\v2\x1c.federator.v1.EvacuationInfoR\vevacuations\x12\x1b\n" +
-	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"\x8e\x01\n" +
-	"\x0fEvacuateRequest\x12\x16\n" +
-	"\x06region\x18\x01 \x01(\tR\x06region\x125\n" +
-	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force\"/\n" +
-	"\x15StopEvacuationRequest\x12\x16\n" +
-	"\x06region\x18\x01 \x01(\tR\x06region\"\x18\n" +
-	"\x16StopEvacuationResponse\"&\n" +
+	"\x11kubernetes_object\x18\a \x01(\tR\x10kubernetesObject\"&\n" +
 	"\x10PlanDrillRequest\x12\x12\n" +
 	"\x04spec\x18\x01 \x01(\fR\x04spec\"?\n" +
 	"\x11PlanDrillResponse\x12\x12\n" +
@@ -11220,10 +8947,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x13ReportDrillResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06report\x18\x02 \x01(\fR\x06report\x12\x18\n" +
-	"\averdict\x18\x03 \x01(\tR\averdict\"E\n" +
-	"\x11CreateGateRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
-	"\toperators\x18\x02 \x03(\tR\toperators\"\\\n" +
+	"\averdict\x18\x03 \x01(\tR\averdict\"\\\n" +
 	"\x0fOpenGateRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"&\n" +
@@ -11243,18 +8967,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\topened_by\x18\x05 \x01(\tR\bopenedBy\x12,\n" +
 	"\x04meta\x18\x06 \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\x12\x1a\n" +
 	"\bpolicies\x18\a \x03(\tR\bpolicies\x12\x18\n" +
-	"\amissing\x18\b \x01(\bR\amissing\"'\n" +
-	"\x11DeleteGateRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x14\n" +
-	"\x12DeleteGateResponse\"W\n" +
-	"\x14ApplyScheduleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04spec\x18\x02 \x01(\fR\x04spec\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x83\x01\n" +
-	"\x15ApplyScheduleResponse\x126\n" +
-	"\bschedule\x18\x01 \x01(\v2\x1a.federator.v1.ScheduleInfoR\bschedule\x12\x16\n" +
-	"\x06action\x18\x02 \x01(\tR\x06action\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\">\n" +
+	"\amissing\x18\b \x01(\bR\amissing\">\n" +
 	"\x14ListSchedulesRequest\x12&\n" +
 	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"n\n" +
 	"\x15ListSchedulesResponse\x128\n" +
@@ -11272,33 +8985,10 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x06region\x18\b \x01(\tR\x06region\x12\x1c\n" +
 	"\tsuspended\x18\t \x01(\bR\tsuspended\x123\n" +
 	"\tspec_json\x18\n" +
-	" \x01(\v2\x16.google.protobuf.ValueR\bspecJson\"+\n" +
-	"\x15DeleteScheduleRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x18\n" +
-	"\x16DeleteScheduleResponse\">\n" +
+	" \x01(\v2\x16.google.protobuf.ValueR\bspecJson\">\n" +
 	"\x12RunScheduleRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\xfa\x01\n" +
-	"\x14ApplyServicesRequest\x12\x18\n" +
-	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1a\n" +
-	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x14\n" +
-	"\x05prune\x18\x03 \x01(\bR\x05prune\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12C\n" +
-	"\x05files\x18\x05 \x03(\v2-.federator.v1.ApplyServicesRequest.FilesEntryR\x05files\x1a8\n" +
-	"\n" +
-	"FilesEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"j\n" +
-	"\x15ApplyServicesResponse\x125\n" +
-	"\achanges\x18\x01 \x03(\v2\x1b.federator.v1.ServiceChangeR\achanges\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"A\n" +
-	"\rServiceChange\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
-	"\x06action\x18\x02 \x01(\tR\x06action\"J\n" +
-	"\x14DeleteServiceRequest\x12\x18\n" +
-	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
-	"\aservice\x18\x02 \x01(\tR\aservice\"\x17\n" +
-	"\x15DeleteServiceResponse\"\x95\x01\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\"\x95\x01\n" +
 	"\x12CreateTokenRequest\x12+\n" +
 	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
@@ -11451,10 +9141,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x04meta\x18\f \x01(\v2\x18.federator.v1.ObjectMetaR\x04meta\"\x19\n" +
 	"\x17ListTrustDomainsRequest\"^\n" +
 	"\x18ListTrustDomainsResponse\x12B\n" +
-	"\rtrust_domains\x18\x01 \x03(\v2\x1d.federator.v1.TrustDomainInfoR\ftrustDomains\".\n" +
-	"\x18DeleteTrustDomainRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x1b\n" +
-	"\x19DeleteTrustDomainResponse\"\xc8\x02\n" +
+	"\rtrust_domains\x18\x01 \x03(\v2\x1d.federator.v1.TrustDomainInfoR\ftrustDomains\"\xc8\x02\n" +
 	"\x12RequireMTLSRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05ports\x18\x02 \x03(\tR\x05ports\x12J\n" +
@@ -11523,7 +9210,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x04page\x18\x01 \x01(\v2\x12.federator.v1.PageR\x04page\"o\n" +
 	"\x17ListRegionTrustResponse\x127\n" +
 	"\aregions\x18\x01 \x03(\v2\x1d.federator.v1.RegionTrustInfoR\aregions\x12\x1b\n" +
-	"\tnext_page\x18\x02 \x01(\tR\bnextPage2\xd7,\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage2\xa6 \n" +
 	"\bOperator\x12F\n" +
 	"\aVersion\x12\x1c.federator.v1.VersionRequest\x1a\x1d.federator.v1.VersionResponse\x12C\n" +
 	"\x06Status\x12\x1b.federator.v1.StatusRequest\x1a\x1c.federator.v1.StatusResponse\x12@\n" +
@@ -11533,19 +9220,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\tEndpoints\x12\x1e.federator.v1.EndpointsRequest\x1a\x1f.federator.v1.EndpointsResponse\x12F\n" +
 	"\aResolve\x12\x1c.federator.v1.ResolveRequest\x1a\x1d.federator.v1.ResolveResponse\x12L\n" +
 	"\tListAudit\x12\x1e.federator.v1.ListAuditRequest\x1a\x1f.federator.v1.ListAuditResponse\x12I\n" +
-	"\bGetTrust\x12\x1d.federator.v1.GetTrustRequest\x1a\x1e.federator.v1.GetTrustResponse\x12U\n" +
-	"\fListPolicies\x12!.federator.v1.ListPoliciesRequest\x1a\".federator.v1.ListPoliciesResponse\x12E\n" +
-	"\tGetPolicy\x12\x1e.federator.v1.GetPolicyRequest\x1a\x18.federator.v1.PolicyInfo\x12R\n" +
-	"\vApplyPolicy\x12 .federator.v1.ApplyPolicyRequest\x1a!.federator.v1.ApplyPolicyResponse\x12U\n" +
-	"\fDeletePolicy\x12!.federator.v1.DeletePolicyRequest\x1a\".federator.v1.DeletePolicyResponse\x12^\n" +
-	"\x0fListExportRules\x12$.federator.v1.ListExportRulesRequest\x1a%.federator.v1.ListExportRulesResponse\x12Q\n" +
-	"\rGetExportRule\x12\".federator.v1.GetExportRuleRequest\x1a\x1c.federator.v1.ExportRuleInfo\x12a\n" +
-	"\x10ApplyExportRules\x12%.federator.v1.ApplyExportRulesRequest\x1a&.federator.v1.ApplyExportRulesResponse\x12a\n" +
-	"\x10DeleteExportRule\x12%.federator.v1.DeleteExportRuleRequest\x1a&.federator.v1.DeleteExportRuleResponse\x12R\n" +
-	"\vCheckExport\x12 .federator.v1.CheckExportRequest\x1a!.federator.v1.CheckExportResponse\x12^\n" +
-	"\x0fListEvacuations\x12$.federator.v1.ListEvacuationsRequest\x1a%.federator.v1.ListEvacuationsResponse\x12G\n" +
-	"\bEvacuate\x12\x1d.federator.v1.EvacuateRequest\x1a\x1c.federator.v1.EvacuationInfo\x12[\n" +
-	"\x0eStopEvacuation\x12#.federator.v1.StopEvacuationRequest\x1a$.federator.v1.StopEvacuationResponse\x12L\n" +
+	"\bGetTrust\x12\x1d.federator.v1.GetTrustRequest\x1a\x1e.federator.v1.GetTrustResponse\x12R\n" +
+	"\vCheckExport\x12 .federator.v1.CheckExportRequest\x1a!.federator.v1.CheckExportResponse\x12L\n" +
 	"\tPlanDrill\x12\x1e.federator.v1.PlanDrillRequest\x1a\x1f.federator.v1.PlanDrillResponse\x12F\n" +
 	"\n" +
 	"StartDrill\x12\x1f.federator.v1.StartDrillRequest\x1a\x17.federator.v1.DrillInfo\x12D\n" +
@@ -11554,20 +9230,12 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\n" +
 	"ListDrills\x12\x1f.federator.v1.ListDrillsRequest\x1a .federator.v1.ListDrillsResponse\x12B\n" +
 	"\bGetDrill\x12\x1d.federator.v1.GetDrillRequest\x1a\x17.federator.v1.DrillInfo\x12R\n" +
-	"\vReportDrill\x12 .federator.v1.ReportDrillRequest\x1a!.federator.v1.ReportDrillResponse\x12E\n" +
-	"\n" +
-	"CreateGate\x12\x1f.federator.v1.CreateGateRequest\x1a\x16.federator.v1.GateInfo\x12A\n" +
+	"\vReportDrill\x12 .federator.v1.ReportDrillRequest\x1a!.federator.v1.ReportDrillResponse\x12A\n" +
 	"\bOpenGate\x12\x1d.federator.v1.OpenGateRequest\x1a\x16.federator.v1.GateInfo\x12C\n" +
 	"\tCloseGate\x12\x1e.federator.v1.CloseGateRequest\x1a\x16.federator.v1.GateInfo\x12L\n" +
-	"\tListGates\x12\x1e.federator.v1.ListGatesRequest\x1a\x1f.federator.v1.ListGatesResponse\x12O\n" +
-	"\n" +
-	"DeleteGate\x12\x1f.federator.v1.DeleteGateRequest\x1a .federator.v1.DeleteGateResponse\x12X\n" +
-	"\rApplySchedule\x12\".federator.v1.ApplyScheduleRequest\x1a#.federator.v1.ApplyScheduleResponse\x12X\n" +
-	"\rListSchedules\x12\".federator.v1.ListSchedulesRequest\x1a#.federator.v1.ListSchedulesResponse\x12[\n" +
-	"\x0eDeleteSchedule\x12#.federator.v1.DeleteScheduleRequest\x1a$.federator.v1.DeleteScheduleResponse\x12H\n" +
-	"\vRunSchedule\x12 .federator.v1.RunScheduleRequest\x1a\x17.federator.v1.DrillInfo\x12X\n" +
-	"\rApplyServices\x12\".federator.v1.ApplyServicesRequest\x1a#.federator.v1.ApplyServicesResponse\x12X\n" +
-	"\rDeleteService\x12\".federator.v1.DeleteServiceRequest\x1a#.federator.v1.DeleteServiceResponse\x12R\n" +
+	"\tListGates\x12\x1e.federator.v1.ListGatesRequest\x1a\x1f.federator.v1.ListGatesResponse\x12X\n" +
+	"\rListSchedules\x12\".federator.v1.ListSchedulesRequest\x1a#.federator.v1.ListSchedulesResponse\x12H\n" +
+	"\vRunSchedule\x12 .federator.v1.RunScheduleRequest\x1a\x17.federator.v1.DrillInfo\x12R\n" +
 	"\vCreateToken\x12 .federator.v1.CreateTokenRequest\x1a!.federator.v1.CreateTokenResponse\x12O\n" +
 	"\n" +
 	"ListTokens\x12\x1f.federator.v1.ListTokensRequest\x1a .federator.v1.ListTokensResponse\x12R\n" +
@@ -11583,8 +9251,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x11ListMachineTokens\x12&.federator.v1.ListMachineTokensRequest\x1a'.federator.v1.ListMachineTokensResponse\x12Y\n" +
 	"\x12RevokeMachineToken\x12 .federator.v1.RevokeTokenRequest\x1a!.federator.v1.RevokeTokenResponse\x12T\n" +
 	"\x0ePutTrustDomain\x12#.federator.v1.PutTrustDomainRequest\x1a\x1d.federator.v1.TrustDomainInfo\x12a\n" +
-	"\x10ListTrustDomains\x12%.federator.v1.ListTrustDomainsRequest\x1a&.federator.v1.ListTrustDomainsResponse\x12d\n" +
-	"\x11DeleteTrustDomain\x12&.federator.v1.DeleteTrustDomainRequest\x1a'.federator.v1.DeleteTrustDomainResponse\x12G\n" +
+	"\x10ListTrustDomains\x12%.federator.v1.ListTrustDomainsRequest\x1a&.federator.v1.ListTrustDomainsResponse\x12G\n" +
 	"\vRequireMTLS\x12 .federator.v1.RequireMTLSRequest\x1a\x16.federator.v1.MTLSInfo\x12I\n" +
 	"\bListMTLS\x12\x1d.federator.v1.ListMTLSRequest\x1a\x1e.federator.v1.ListMTLSResponse\x12O\n" +
 	"\n" +
@@ -11614,7 +9281,7 @@ func file_federator_v1_operator_proto_rawDescGZIP() []byte {
 	return file_federator_v1_operator_proto_rawDescData
 }
 
-var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 156)
+var file_federator_v1_operator_proto_msgTypes = make([]protoimpl.MessageInfo, 117)
 var file_federator_v1_operator_proto_goTypes = []any{
 	(*VersionRequest)(nil),             // 0: federator.v1.VersionRequest
 	(*VersionResponse)(nil),            // 1: federator.v1.VersionResponse
@@ -11653,439 +9320,340 @@ var file_federator_v1_operator_proto_goTypes = []any{
 	(*ListAuditResponse)(nil),          // 34: federator.v1.ListAuditResponse
 	(*AuditEntry)(nil),                 // 35: federator.v1.AuditEntry
 	(*ObjectMeta)(nil),                 // 36: federator.v1.ObjectMeta
-	(*PolicyInfo)(nil),                 // 37: federator.v1.PolicyInfo
-	(*ListPoliciesRequest)(nil),        // 38: federator.v1.ListPoliciesRequest
-	(*ListPoliciesResponse)(nil),       // 39: federator.v1.ListPoliciesResponse
-	(*ClusterPolicyInfo)(nil),          // 40: federator.v1.ClusterPolicyInfo
-	(*GetPolicyRequest)(nil),           // 41: federator.v1.GetPolicyRequest
-	(*ApplyPolicyRequest)(nil),         // 42: federator.v1.ApplyPolicyRequest
-	(*ApplyPolicyResponse)(nil),        // 43: federator.v1.ApplyPolicyResponse
-	(*DeletePolicyRequest)(nil),        // 44: federator.v1.DeletePolicyRequest
-	(*DeletePolicyResponse)(nil),       // 45: federator.v1.DeletePolicyResponse
-	(*ExportRuleInfo)(nil),             // 46: federator.v1.ExportRuleInfo
-	(*ListExportRulesRequest)(nil),     // 47: federator.v1.ListExportRulesRequest
-	(*ListExportRulesResponse)(nil),    // 48: federator.v1.ListExportRulesResponse
-	(*GetExportRuleRequest)(nil),       // 49: federator.v1.GetExportRuleRequest
-	(*ApplyExportRulesRequest)(nil),    // 50: federator.v1.ApplyExportRulesRequest
-	(*ApplyExportRulesResponse)(nil),   // 51: federator.v1.ApplyExportRulesResponse
-	(*ExportRuleChange)(nil),           // 52: federator.v1.ExportRuleChange
-	(*RefusedExport)(nil),              // 53: federator.v1.RefusedExport
-	(*DeleteExportRuleRequest)(nil),    // 54: federator.v1.DeleteExportRuleRequest
-	(*DeleteExportRuleResponse)(nil),   // 55: federator.v1.DeleteExportRuleResponse
-	(*CheckExportRequest)(nil),         // 56: federator.v1.CheckExportRequest
-	(*CheckExportResponse)(nil),        // 57: federator.v1.CheckExportResponse
-	(*EvacuationInfo)(nil),             // 58: federator.v1.EvacuationInfo
-	(*EvacuationScope)(nil),            // 59: federator.v1.EvacuationScope
-	(*ListEvacuationsRequest)(nil),     // 60: federator.v1.ListEvacuationsRequest
-	(*ListEvacuationsResponse)(nil),    // 61: federator.v1.ListEvacuationsResponse
-	(*EvacuateRequest)(nil),            // 62: federator.v1.EvacuateRequest
-	(*StopEvacuationRequest)(nil),      // 63: federator.v1.StopEvacuationRequest
-	(*StopEvacuationResponse)(nil),     // 64: federator.v1.StopEvacuationResponse
-	(*PlanDrillRequest)(nil),           // 65: federator.v1.PlanDrillRequest
-	(*PlanDrillResponse)(nil),          // 66: federator.v1.PlanDrillResponse
-	(*StartDrillRequest)(nil),          // 67: federator.v1.StartDrillRequest
-	(*StopDrillRequest)(nil),           // 68: federator.v1.StopDrillRequest
-	(*ExtendDrillRequest)(nil),         // 69: federator.v1.ExtendDrillRequest
-	(*ListDrillsRequest)(nil),          // 70: federator.v1.ListDrillsRequest
-	(*ListDrillsResponse)(nil),         // 71: federator.v1.ListDrillsResponse
-	(*GetDrillRequest)(nil),            // 72: federator.v1.GetDrillRequest
-	(*DrillInfo)(nil),                  // 73: federator.v1.DrillInfo
-	(*DrillBallot)(nil),                // 74: federator.v1.DrillBallot
-	(*DrillAck)(nil),                   // 75: federator.v1.DrillAck
-	(*ReportDrillRequest)(nil),         // 76: federator.v1.ReportDrillRequest
-	(*ReportDrillResponse)(nil),        // 77: federator.v1.ReportDrillResponse
-	(*CreateGateRequest)(nil),          // 78: federator.v1.CreateGateRequest
-	(*OpenGateRequest)(nil),            // 79: federator.v1.OpenGateRequest
-	(*CloseGateRequest)(nil),           // 80: federator.v1.CloseGateRequest
-	(*ListGatesRequest)(nil),           // 81: federator.v1.ListGatesRequest
-	(*ListGatesResponse)(nil),          // 82: federator.v1.ListGatesResponse
-	(*GateInfo)(nil),                   // 83: federator.v1.GateInfo
-	(*DeleteGateRequest)(nil),          // 84: federator.v1.DeleteGateRequest
-	(*DeleteGateResponse)(nil),         // 85: federator.v1.DeleteGateResponse
-	(*ApplyScheduleRequest)(nil),       // 86: federator.v1.ApplyScheduleRequest
-	(*ApplyScheduleResponse)(nil),      // 87: federator.v1.ApplyScheduleResponse
-	(*ListSchedulesRequest)(nil),       // 88: federator.v1.ListSchedulesRequest
-	(*ListSchedulesResponse)(nil),      // 89: federator.v1.ListSchedulesResponse
-	(*ScheduleInfo)(nil),               // 90: federator.v1.ScheduleInfo
-	(*DeleteScheduleRequest)(nil),      // 91: federator.v1.DeleteScheduleRequest
-	(*DeleteScheduleResponse)(nil),     // 92: federator.v1.DeleteScheduleResponse
-	(*RunScheduleRequest)(nil),         // 93: federator.v1.RunScheduleRequest
-	(*ApplyServicesRequest)(nil),       // 94: federator.v1.ApplyServicesRequest
-	(*ApplyServicesResponse)(nil),      // 95: federator.v1.ApplyServicesResponse
-	(*ServiceChange)(nil),              // 96: federator.v1.ServiceChange
-	(*DeleteServiceRequest)(nil),       // 97: federator.v1.DeleteServiceRequest
-	(*DeleteServiceResponse)(nil),      // 98: federator.v1.DeleteServiceResponse
-	(*CreateTokenRequest)(nil),         // 99: federator.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 100: federator.v1.CreateTokenResponse
-	(*TokenInfo)(nil),                  // 101: federator.v1.TokenInfo
-	(*ListTokensRequest)(nil),          // 102: federator.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),         // 103: federator.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),         // 104: federator.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),        // 105: federator.v1.RevokeTokenResponse
-	(*CreateOperatorRequest)(nil),      // 106: federator.v1.CreateOperatorRequest
-	(*CreateOperatorResponse)(nil),     // 107: federator.v1.CreateOperatorResponse
-	(*OperatorInfo)(nil),               // 108: federator.v1.OperatorInfo
-	(*ListOperatorsRequest)(nil),       // 109: federator.v1.ListOperatorsRequest
-	(*ListOperatorsResponse)(nil),      // 110: federator.v1.ListOperatorsResponse
-	(*DeleteOperatorRequest)(nil),      // 111: federator.v1.DeleteOperatorRequest
-	(*DeleteOperatorResponse)(nil),     // 112: federator.v1.DeleteOperatorResponse
-	(*LeaveRequest)(nil),               // 113: federator.v1.LeaveRequest
-	(*LeaveResponse)(nil),              // 114: federator.v1.LeaveResponse
-	(*BackupRequest)(nil),              // 115: federator.v1.BackupRequest
-	(*BackupResponse)(nil),             // 116: federator.v1.BackupResponse
-	(*KeyringStatusRequest)(nil),       // 117: federator.v1.KeyringStatusRequest
-	(*KeyringStatusResponse)(nil),      // 118: federator.v1.KeyringStatusResponse
-	(*KeyInfo)(nil),                    // 119: federator.v1.KeyInfo
-	(*RotateKeyringRequest)(nil),       // 120: federator.v1.RotateKeyringRequest
-	(*GetTrustRequest)(nil),            // 121: federator.v1.GetTrustRequest
-	(*GetTrustResponse)(nil),           // 122: federator.v1.GetTrustResponse
-	(*SignSVIDRequest)(nil),            // 123: federator.v1.SignSVIDRequest
-	(*SignSVIDResponse)(nil),           // 124: federator.v1.SignSVIDResponse
-	(*CreateMachineTokenRequest)(nil),  // 125: federator.v1.CreateMachineTokenRequest
-	(*CreateMachineTokenResponse)(nil), // 126: federator.v1.CreateMachineTokenResponse
-	(*MachineTokenInfo)(nil),           // 127: federator.v1.MachineTokenInfo
-	(*ListMachineTokensRequest)(nil),   // 128: federator.v1.ListMachineTokensRequest
-	(*ListMachineTokensResponse)(nil),  // 129: federator.v1.ListMachineTokensResponse
-	(*PutTrustDomainRequest)(nil),      // 130: federator.v1.PutTrustDomainRequest
-	(*TrustDomainInfo)(nil),            // 131: federator.v1.TrustDomainInfo
-	(*ListTrustDomainsRequest)(nil),    // 132: federator.v1.ListTrustDomainsRequest
-	(*ListTrustDomainsResponse)(nil),   // 133: federator.v1.ListTrustDomainsResponse
-	(*DeleteTrustDomainRequest)(nil),   // 134: federator.v1.DeleteTrustDomainRequest
-	(*DeleteTrustDomainResponse)(nil),  // 135: federator.v1.DeleteTrustDomainResponse
-	(*RequireMTLSRequest)(nil),         // 136: federator.v1.RequireMTLSRequest
-	(*MTLSInfo)(nil),                   // 137: federator.v1.MTLSInfo
-	(*MTLSSource)(nil),                 // 138: federator.v1.MTLSSource
-	(*ListMTLSRequest)(nil),            // 139: federator.v1.ListMTLSRequest
-	(*ListMTLSResponse)(nil),           // 140: federator.v1.ListMTLSResponse
-	(*DeleteMTLSRequest)(nil),          // 141: federator.v1.DeleteMTLSRequest
-	(*DeleteMTLSResponse)(nil),         // 142: federator.v1.DeleteMTLSResponse
-	(*ListXDSServersRequest)(nil),      // 143: federator.v1.ListXDSServersRequest
-	(*ListXDSServersResponse)(nil),     // 144: federator.v1.ListXDSServersResponse
-	(*ListXDSClientsRequest)(nil),      // 145: federator.v1.ListXDSClientsRequest
-	(*ListXDSClientsResponse)(nil),     // 146: federator.v1.ListXDSClientsResponse
-	(*RegionTrustInfo)(nil),            // 147: federator.v1.RegionTrustInfo
-	(*SetRegionTrustRequest)(nil),      // 148: federator.v1.SetRegionTrustRequest
-	(*SetRegionTrustResponse)(nil),     // 149: federator.v1.SetRegionTrustResponse
-	(*ListRegionTrustRequest)(nil),     // 150: federator.v1.ListRegionTrustRequest
-	(*ListRegionTrustResponse)(nil),    // 151: federator.v1.ListRegionTrustResponse
-	nil,                                // 152: federator.v1.EndpointInfo.PortsEntry
-	nil,                                // 153: federator.v1.ApplyServicesRequest.FilesEntry
-	nil,                                // 154: federator.v1.RequireMTLSRequest.RedirectEntry
-	nil,                                // 155: federator.v1.MTLSInfo.RedirectEntry
-	(*Replica)(nil),                    // 156: federator.v1.Replica
-	(*timestamppb.Timestamp)(nil),      // 157: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 158: google.protobuf.Duration
-	(*TopologyStatus)(nil),             // 159: federator.v1.TopologyStatus
-	(*structpb.Value)(nil),             // 160: google.protobuf.Value
-	(*Region)(nil),                     // 161: federator.v1.Region
-	(*XDSServer)(nil),                  // 162: federator.v1.XDSServer
-	(*XDSClient)(nil),                  // 163: federator.v1.XDSClient
-	(*IssueJWTRequest)(nil),            // 164: federator.v1.IssueJWTRequest
-	(*GetBundlesRequest)(nil),          // 165: federator.v1.GetBundlesRequest
-	(*XDSConfigRequest)(nil),           // 166: federator.v1.XDSConfigRequest
-	(*RemoveRegionRequest)(nil),        // 167: federator.v1.RemoveRegionRequest
-	(*CAStatusRequest)(nil),            // 168: federator.v1.CAStatusRequest
-	(*ChangeCARequest)(nil),            // 169: federator.v1.ChangeCARequest
-	(*IssueJWTResponse)(nil),           // 170: federator.v1.IssueJWTResponse
-	(*GetBundlesResponse)(nil),         // 171: federator.v1.GetBundlesResponse
-	(*XDSConfigResponse)(nil),          // 172: federator.v1.XDSConfigResponse
-	(*RemoveRegionResponse)(nil),       // 173: federator.v1.RemoveRegionResponse
-	(*CAStatusResponse)(nil),           // 174: federator.v1.CAStatusResponse
-	(*ChangeCAResponse)(nil),           // 175: federator.v1.ChangeCAResponse
+	(*CheckExportRequest)(nil),         // 37: federator.v1.CheckExportRequest
+	(*CheckExportResponse)(nil),        // 38: federator.v1.CheckExportResponse
+	(*EvacuationInfo)(nil),             // 39: federator.v1.EvacuationInfo
+	(*EvacuationScope)(nil),            // 40: federator.v1.EvacuationScope
+	(*PlanDrillRequest)(nil),           // 41: federator.v1.PlanDrillRequest
+	(*PlanDrillResponse)(nil),          // 42: federator.v1.PlanDrillResponse
+	(*StartDrillRequest)(nil),          // 43: federator.v1.StartDrillRequest
+	(*StopDrillRequest)(nil),           // 44: federator.v1.StopDrillRequest
+	(*ExtendDrillRequest)(nil),         // 45: federator.v1.ExtendDrillRequest
+	(*ListDrillsRequest)(nil),          // 46: federator.v1.ListDrillsRequest
+	(*ListDrillsResponse)(nil),         // 47: federator.v1.ListDrillsResponse
+	(*GetDrillRequest)(nil),            // 48: federator.v1.GetDrillRequest
+	(*DrillInfo)(nil),                  // 49: federator.v1.DrillInfo
+	(*DrillBallot)(nil),                // 50: federator.v1.DrillBallot
+	(*DrillAck)(nil),                   // 51: federator.v1.DrillAck
+	(*ReportDrillRequest)(nil),         // 52: federator.v1.ReportDrillRequest
+	(*ReportDrillResponse)(nil),        // 53: federator.v1.ReportDrillResponse
+	(*OpenGateRequest)(nil),            // 54: federator.v1.OpenGateRequest
+	(*CloseGateRequest)(nil),           // 55: federator.v1.CloseGateRequest
+	(*ListGatesRequest)(nil),           // 56: federator.v1.ListGatesRequest
+	(*ListGatesResponse)(nil),          // 57: federator.v1.ListGatesResponse
+	(*GateInfo)(nil),                   // 58: federator.v1.GateInfo
+	(*ListSchedulesRequest)(nil),       // 59: federator.v1.ListSchedulesRequest
+	(*ListSchedulesResponse)(nil),      // 60: federator.v1.ListSchedulesResponse
+	(*ScheduleInfo)(nil),               // 61: federator.v1.ScheduleInfo
+	(*RunScheduleRequest)(nil),         // 62: federator.v1.RunScheduleRequest
+	(*CreateTokenRequest)(nil),         // 63: federator.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 64: federator.v1.CreateTokenResponse
+	(*TokenInfo)(nil),                  // 65: federator.v1.TokenInfo
+	(*ListTokensRequest)(nil),          // 66: federator.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),         // 67: federator.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),         // 68: federator.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),        // 69: federator.v1.RevokeTokenResponse
+	(*CreateOperatorRequest)(nil),      // 70: federator.v1.CreateOperatorRequest
+	(*CreateOperatorResponse)(nil),     // 71: federator.v1.CreateOperatorResponse
+	(*OperatorInfo)(nil),               // 72: federator.v1.OperatorInfo
+	(*ListOperatorsRequest)(nil),       // 73: federator.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),      // 74: federator.v1.ListOperatorsResponse
+	(*DeleteOperatorRequest)(nil),      // 75: federator.v1.DeleteOperatorRequest
+	(*DeleteOperatorResponse)(nil),     // 76: federator.v1.DeleteOperatorResponse
+	(*LeaveRequest)(nil),               // 77: federator.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 78: federator.v1.LeaveResponse
+	(*BackupRequest)(nil),              // 79: federator.v1.BackupRequest
+	(*BackupResponse)(nil),             // 80: federator.v1.BackupResponse
+	(*KeyringStatusRequest)(nil),       // 81: federator.v1.KeyringStatusRequest
+	(*KeyringStatusResponse)(nil),      // 82: federator.v1.KeyringStatusResponse
+	(*KeyInfo)(nil),                    // 83: federator.v1.KeyInfo
+	(*RotateKeyringRequest)(nil),       // 84: federator.v1.RotateKeyringRequest
+	(*GetTrustRequest)(nil),            // 85: federator.v1.GetTrustRequest
+	(*GetTrustResponse)(nil),           // 86: federator.v1.GetTrustResponse
+	(*SignSVIDRequest)(nil),            // 87: federator.v1.SignSVIDRequest
+	(*SignSVIDResponse)(nil),           // 88: federator.v1.SignSVIDResponse
+	(*CreateMachineTokenRequest)(nil),  // 89: federator.v1.CreateMachineTokenRequest
+	(*CreateMachineTokenResponse)(nil), // 90: federator.v1.CreateMachineTokenResponse
+	(*MachineTokenInfo)(nil),           // 91: federator.v1.MachineTokenInfo
+	(*ListMachineTokensRequest)(nil),   // 92: federator.v1.ListMachineTokensRequest
+	(*ListMachineTokensResponse)(nil),  // 93: federator.v1.ListMachineTokensResponse
+	(*PutTrustDomainRequest)(nil),      // 94: federator.v1.PutTrustDomainRequest
+	(*TrustDomainInfo)(nil),            // 95: federator.v1.TrustDomainInfo
+	(*ListTrustDomainsRequest)(nil),    // 96: federator.v1.ListTrustDomainsRequest
+	(*ListTrustDomainsResponse)(nil),   // 97: federator.v1.ListTrustDomainsResponse
+	(*RequireMTLSRequest)(nil),         // 98: federator.v1.RequireMTLSRequest
+	(*MTLSInfo)(nil),                   // 99: federator.v1.MTLSInfo
+	(*MTLSSource)(nil),                 // 100: federator.v1.MTLSSource
+	(*ListMTLSRequest)(nil),            // 101: federator.v1.ListMTLSRequest
+	(*ListMTLSResponse)(nil),           // 102: federator.v1.ListMTLSResponse
+	(*DeleteMTLSRequest)(nil),          // 103: federator.v1.DeleteMTLSRequest
+	(*DeleteMTLSResponse)(nil),         // 104: federator.v1.DeleteMTLSResponse
+	(*ListXDSServersRequest)(nil),      // 105: federator.v1.ListXDSServersRequest
+	(*ListXDSServersResponse)(nil),     // 106: federator.v1.ListXDSServersResponse
+	(*ListXDSClientsRequest)(nil),      // 107: federator.v1.ListXDSClientsRequest
+	(*ListXDSClientsResponse)(nil),     // 108: federator.v1.ListXDSClientsResponse
+	(*RegionTrustInfo)(nil),            // 109: federator.v1.RegionTrustInfo
+	(*SetRegionTrustRequest)(nil),      // 110: federator.v1.SetRegionTrustRequest
+	(*SetRegionTrustResponse)(nil),     // 111: federator.v1.SetRegionTrustResponse
+	(*ListRegionTrustRequest)(nil),     // 112: federator.v1.ListRegionTrustRequest
+	(*ListRegionTrustResponse)(nil),    // 113: federator.v1.ListRegionTrustResponse
+	nil,                                // 114: federator.v1.EndpointInfo.PortsEntry
+	nil,                                // 115: federator.v1.RequireMTLSRequest.RedirectEntry
+	nil,                                // 116: federator.v1.MTLSInfo.RedirectEntry
+	(*Replica)(nil),                    // 117: federator.v1.Replica
+	(*timestamppb.Timestamp)(nil),      // 118: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 119: google.protobuf.Duration
+	(*TopologyStatus)(nil),             // 120: federator.v1.TopologyStatus
+	(*structpb.Value)(nil),             // 121: google.protobuf.Value
+	(*Region)(nil),                     // 122: federator.v1.Region
+	(*XDSServer)(nil),                  // 123: federator.v1.XDSServer
+	(*XDSClient)(nil),                  // 124: federator.v1.XDSClient
+	(*IssueJWTRequest)(nil),            // 125: federator.v1.IssueJWTRequest
+	(*GetBundlesRequest)(nil),          // 126: federator.v1.GetBundlesRequest
+	(*XDSConfigRequest)(nil),           // 127: federator.v1.XDSConfigRequest
+	(*RemoveRegionRequest)(nil),        // 128: federator.v1.RemoveRegionRequest
+	(*CAStatusRequest)(nil),            // 129: federator.v1.CAStatusRequest
+	(*ChangeCARequest)(nil),            // 130: federator.v1.ChangeCARequest
+	(*IssueJWTResponse)(nil),           // 131: federator.v1.IssueJWTResponse
+	(*GetBundlesResponse)(nil),         // 132: federator.v1.GetBundlesResponse
+	(*XDSConfigResponse)(nil),          // 133: federator.v1.XDSConfigResponse
+	(*RemoveRegionResponse)(nil),       // 134: federator.v1.RemoveRegionResponse
+	(*CAStatusResponse)(nil),           // 135: federator.v1.CAStatusResponse
+	(*ChangeCAResponse)(nil),           // 136: federator.v1.ChangeCAResponse
 }
 var file_federator_v1_operator_proto_depIdxs = []int32{
-	156, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
-	157, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	158, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
+	117, // 0: federator.v1.StatusResponse.self:type_name -> federator.v1.Replica
+	118, // 1: federator.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	119, // 2: federator.v1.StatusResponse.uptime:type_name -> google.protobuf.Duration
 	5,   // 3: federator.v1.StatusResponse.raft:type_name -> federator.v1.RaftStatus
 	6,   // 4: federator.v1.StatusResponse.regions:type_name -> federator.v1.RegionStatus
-	58,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
+	39,  // 5: federator.v1.StatusResponse.evacuations:type_name -> federator.v1.EvacuationInfo
 	8,   // 6: federator.v1.StatusResponse.certificate:type_name -> federator.v1.CertificateStatus
 	7,   // 7: federator.v1.StatusResponse.clusters:type_name -> federator.v1.ClusterStatus
 	1,   // 8: federator.v1.StatusResponse.build:type_name -> federator.v1.VersionResponse
-	73,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
+	49,  // 9: federator.v1.StatusResponse.drills:type_name -> federator.v1.DrillInfo
 	4,   // 10: federator.v1.StatusResponse.imports:type_name -> federator.v1.ImportsStatus
-	159, // 11: federator.v1.StatusResponse.topology:type_name -> federator.v1.TopologyStatus
-	58,  // 12: federator.v1.StatusResponse.scoped_evacuations:type_name -> federator.v1.EvacuationInfo
-	157, // 13: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
-	158, // 14: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
-	157, // 15: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
-	158, // 16: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
-	158, // 17: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
-	158, // 18: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
-	157, // 19: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
-	157, // 20: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
-	157, // 21: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
-	157, // 22: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
-	157, // 23: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
-	157, // 24: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
+	120, // 11: federator.v1.StatusResponse.topology:type_name -> federator.v1.TopologyStatus
+	39,  // 12: federator.v1.StatusResponse.scoped_evacuations:type_name -> federator.v1.EvacuationInfo
+	118, // 13: federator.v1.ImportsStatus.unanswered_since:type_name -> google.protobuf.Timestamp
+	119, // 14: federator.v1.RaftStatus.last_contact:type_name -> google.protobuf.Duration
+	118, // 15: federator.v1.RegionStatus.reach_since:type_name -> google.protobuf.Timestamp
+	119, // 16: federator.v1.RegionStatus.data_age:type_name -> google.protobuf.Duration
+	119, // 17: federator.v1.RegionStatus.rtt:type_name -> google.protobuf.Duration
+	119, // 18: federator.v1.RegionStatus.skew:type_name -> google.protobuf.Duration
+	118, // 19: federator.v1.ClusterStatus.stale_since:type_name -> google.protobuf.Timestamp
+	118, // 20: federator.v1.CertificateStatus.not_before:type_name -> google.protobuf.Timestamp
+	118, // 21: federator.v1.CertificateStatus.not_after:type_name -> google.protobuf.Timestamp
+	118, // 22: federator.v1.CertificateStatus.renew_at:type_name -> google.protobuf.Timestamp
+	118, // 23: federator.v1.CertificateStatus.intermediate_not_after:type_name -> google.protobuf.Timestamp
+	118, // 24: federator.v1.CertificateStatus.root_not_after:type_name -> google.protobuf.Timestamp
 	11,  // 25: federator.v1.CheckResponse.problems:type_name -> federator.v1.Problem
-	157, // 26: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
+	118, // 26: federator.v1.Problem.since:type_name -> google.protobuf.Timestamp
 	12,  // 27: federator.v1.MembersRequest.page:type_name -> federator.v1.Page
 	15,  // 28: federator.v1.MembersResponse.members:type_name -> federator.v1.Member
-	156, // 29: federator.v1.Member.replica:type_name -> federator.v1.Replica
-	158, // 30: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
-	157, // 31: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
+	117, // 29: federator.v1.Member.replica:type_name -> federator.v1.Replica
+	119, // 30: federator.v1.Member.rtt:type_name -> google.protobuf.Duration
+	118, // 31: federator.v1.Member.last_seen:type_name -> google.protobuf.Timestamp
 	12,  // 32: federator.v1.ServicesRequest.page:type_name -> federator.v1.Page
 	18,  // 33: federator.v1.ServicesResponse.services:type_name -> federator.v1.ServiceSummary
 	19,  // 34: federator.v1.ServiceSummary.ports:type_name -> federator.v1.ServicePort
 	20,  // 35: federator.v1.ServiceSummary.backends:type_name -> federator.v1.BackendSummary
 	12,  // 36: federator.v1.EndpointsRequest.page:type_name -> federator.v1.Page
 	23,  // 37: federator.v1.EndpointsResponse.endpoints:type_name -> federator.v1.EndpointInfo
-	152, // 38: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
-	157, // 39: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
+	114, // 38: federator.v1.EndpointInfo.ports:type_name -> federator.v1.EndpointInfo.PortsEntry
+	118, // 39: federator.v1.EndpointInfo.since:type_name -> google.protobuf.Timestamp
 	28,  // 40: federator.v1.ResolveResponse.priorities:type_name -> federator.v1.ResolvedPriority
 	32,  // 41: federator.v1.ResolveResponse.omissions:type_name -> federator.v1.Omission
 	26,  // 42: federator.v1.ResolveResponse.split:type_name -> federator.v1.ResolvedSplit
 	27,  // 43: federator.v1.ResolvedSplit.versions:type_name -> federator.v1.ResolvedVersion
 	29,  // 44: federator.v1.ResolvedPriority.localities:type_name -> federator.v1.ResolvedLocality
 	31,  // 45: federator.v1.ResolvedLocality.endpoints:type_name -> federator.v1.ResolvedEndpoint
-	158, // 46: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
+	119, // 46: federator.v1.ResolvedLocality.rtt:type_name -> google.protobuf.Duration
 	30,  // 47: federator.v1.ResolvedEndpoint.lanes:type_name -> federator.v1.ResolvedLanes
-	157, // 48: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
+	118, // 48: federator.v1.ListAuditRequest.since:type_name -> google.protobuf.Timestamp
 	12,  // 49: federator.v1.ListAuditRequest.page:type_name -> federator.v1.Page
 	35,  // 50: federator.v1.ListAuditResponse.entries:type_name -> federator.v1.AuditEntry
-	157, // 51: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	157, // 52: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
-	36,  // 53: federator.v1.PolicyInfo.meta:type_name -> federator.v1.ObjectMeta
-	160, // 54: federator.v1.PolicyInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 55: federator.v1.ListPoliciesRequest.page:type_name -> federator.v1.Page
-	37,  // 56: federator.v1.ListPoliciesResponse.policies:type_name -> federator.v1.PolicyInfo
-	40,  // 57: federator.v1.ListPoliciesResponse.cluster_policies:type_name -> federator.v1.ClusterPolicyInfo
-	157, // 58: federator.v1.ClusterPolicyInfo.created:type_name -> google.protobuf.Timestamp
-	160, // 59: federator.v1.ClusterPolicyInfo.spec_json:type_name -> google.protobuf.Value
-	37,  // 60: federator.v1.ApplyPolicyResponse.policy:type_name -> federator.v1.PolicyInfo
-	36,  // 61: federator.v1.ExportRuleInfo.meta:type_name -> federator.v1.ObjectMeta
-	160, // 62: federator.v1.ExportRuleInfo.spec_json:type_name -> google.protobuf.Value
-	12,  // 63: federator.v1.ListExportRulesRequest.page:type_name -> federator.v1.Page
-	46,  // 64: federator.v1.ListExportRulesResponse.rules:type_name -> federator.v1.ExportRuleInfo
-	46,  // 65: federator.v1.ApplyExportRulesRequest.rules:type_name -> federator.v1.ExportRuleInfo
-	52,  // 66: federator.v1.ApplyExportRulesResponse.rules:type_name -> federator.v1.ExportRuleChange
-	53,  // 67: federator.v1.ApplyExportRulesResponse.takes_away:type_name -> federator.v1.RefusedExport
-	53,  // 68: federator.v1.ApplyExportRulesResponse.gives_back:type_name -> federator.v1.RefusedExport
-	53,  // 69: federator.v1.DeleteExportRuleResponse.takes_away:type_name -> federator.v1.RefusedExport
-	53,  // 70: federator.v1.DeleteExportRuleResponse.gives_back:type_name -> federator.v1.RefusedExport
-	157, // 71: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
-	158, // 72: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
-	157, // 73: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
-	158, // 74: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
-	36,  // 75: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
-	59,  // 76: federator.v1.EvacuationInfo.scope:type_name -> federator.v1.EvacuationScope
-	12,  // 77: federator.v1.ListEvacuationsRequest.page:type_name -> federator.v1.Page
-	58,  // 78: federator.v1.ListEvacuationsResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	158, // 79: federator.v1.EvacuateRequest.duration:type_name -> google.protobuf.Duration
-	158, // 80: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
-	12,  // 81: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
-	73,  // 82: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	157, // 83: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	157, // 84: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	157, // 85: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	158, // 86: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	158, // 87: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	158, // 88: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	158, // 89: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	158, // 90: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	158, // 91: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
-	74,  // 92: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	158, // 93: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	158, // 94: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
-	75,  // 95: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	157, // 96: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	158, // 97: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
-	12,  // 98: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
-	83,  // 99: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	157, // 100: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
-	36,  // 101: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
-	90,  // 102: federator.v1.ApplyScheduleResponse.schedule:type_name -> federator.v1.ScheduleInfo
-	12,  // 103: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
-	90,  // 104: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
-	36,  // 105: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	157, // 106: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	160, // 107: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	153, // 108: federator.v1.ApplyServicesRequest.files:type_name -> federator.v1.ApplyServicesRequest.FilesEntry
-	96,  // 109: federator.v1.ApplyServicesResponse.changes:type_name -> federator.v1.ServiceChange
-	158, // 110: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	101, // 111: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	157, // 112: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	157, // 113: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	157, // 114: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
-	12,  // 115: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
-	101, // 116: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	158, // 117: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	157, // 118: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
-	36,  // 119: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 120: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
-	108, // 121: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	161, // 122: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
-	119, // 123: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	157, // 124: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	158, // 125: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	158, // 126: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
-	127, // 127: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
-	157, // 128: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
-	36,  // 129: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 130: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
-	127, // 131: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
-	157, // 132: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
-	157, // 133: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
-	36,  // 134: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
-	131, // 135: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
-	154, // 136: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	158, // 137: federator.v1.RequireMTLSRequest.window:type_name -> google.protobuf.Duration
-	155, // 138: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
-	36,  // 139: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
-	138, // 140: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
-	12,  // 141: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
-	137, // 142: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	162, // 143: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
-	12,  // 144: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	163, // 145: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	147, // 146: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
-	12,  // 147: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
-	147, // 148: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
-	0,   // 149: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 150: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 151: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 152: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 153: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 154: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 155: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	33,  // 156: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	121, // 157: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	38,  // 158: federator.v1.Operator.ListPolicies:input_type -> federator.v1.ListPoliciesRequest
-	41,  // 159: federator.v1.Operator.GetPolicy:input_type -> federator.v1.GetPolicyRequest
-	42,  // 160: federator.v1.Operator.ApplyPolicy:input_type -> federator.v1.ApplyPolicyRequest
-	44,  // 161: federator.v1.Operator.DeletePolicy:input_type -> federator.v1.DeletePolicyRequest
-	47,  // 162: federator.v1.Operator.ListExportRules:input_type -> federator.v1.ListExportRulesRequest
-	49,  // 163: federator.v1.Operator.GetExportRule:input_type -> federator.v1.GetExportRuleRequest
-	50,  // 164: federator.v1.Operator.ApplyExportRules:input_type -> federator.v1.ApplyExportRulesRequest
-	54,  // 165: federator.v1.Operator.DeleteExportRule:input_type -> federator.v1.DeleteExportRuleRequest
-	56,  // 166: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	60,  // 167: federator.v1.Operator.ListEvacuations:input_type -> federator.v1.ListEvacuationsRequest
-	62,  // 168: federator.v1.Operator.Evacuate:input_type -> federator.v1.EvacuateRequest
-	63,  // 169: federator.v1.Operator.StopEvacuation:input_type -> federator.v1.StopEvacuationRequest
-	65,  // 170: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	67,  // 171: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	68,  // 172: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	69,  // 173: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	70,  // 174: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	72,  // 175: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	76,  // 176: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	78,  // 177: federator.v1.Operator.CreateGate:input_type -> federator.v1.CreateGateRequest
-	79,  // 178: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	80,  // 179: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	81,  // 180: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	84,  // 181: federator.v1.Operator.DeleteGate:input_type -> federator.v1.DeleteGateRequest
-	86,  // 182: federator.v1.Operator.ApplySchedule:input_type -> federator.v1.ApplyScheduleRequest
-	88,  // 183: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	91,  // 184: federator.v1.Operator.DeleteSchedule:input_type -> federator.v1.DeleteScheduleRequest
-	93,  // 185: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	94,  // 186: federator.v1.Operator.ApplyServices:input_type -> federator.v1.ApplyServicesRequest
-	97,  // 187: federator.v1.Operator.DeleteService:input_type -> federator.v1.DeleteServiceRequest
-	99,  // 188: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	102, // 189: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	104, // 190: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	106, // 191: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	109, // 192: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	111, // 193: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	123, // 194: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	164, // 195: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
-	165, // 196: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
-	125, // 197: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
-	128, // 198: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
-	104, // 199: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
-	130, // 200: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
-	132, // 201: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
-	134, // 202: federator.v1.Operator.DeleteTrustDomain:input_type -> federator.v1.DeleteTrustDomainRequest
-	136, // 203: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	139, // 204: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	141, // 205: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	143, // 206: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	145, // 207: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	166, // 208: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	113, // 209: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	167, // 210: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	148, // 211: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
-	150, // 212: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
-	115, // 213: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	117, // 214: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	120, // 215: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	168, // 216: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	169, // 217: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 218: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 219: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 220: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 221: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 222: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 223: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 224: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	34,  // 225: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	122, // 226: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	39,  // 227: federator.v1.Operator.ListPolicies:output_type -> federator.v1.ListPoliciesResponse
-	37,  // 228: federator.v1.Operator.GetPolicy:output_type -> federator.v1.PolicyInfo
-	43,  // 229: federator.v1.Operator.ApplyPolicy:output_type -> federator.v1.ApplyPolicyResponse
-	45,  // 230: federator.v1.Operator.DeletePolicy:output_type -> federator.v1.DeletePolicyResponse
-	48,  // 231: federator.v1.Operator.ListExportRules:output_type -> federator.v1.ListExportRulesResponse
-	46,  // 232: federator.v1.Operator.GetExportRule:output_type -> federator.v1.ExportRuleInfo
-	51,  // 233: federator.v1.Operator.ApplyExportRules:output_type -> federator.v1.ApplyExportRulesResponse
-	55,  // 234: federator.v1.Operator.DeleteExportRule:output_type -> federator.v1.DeleteExportRuleResponse
-	57,  // 235: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	61,  // 236: federator.v1.Operator.ListEvacuations:output_type -> federator.v1.ListEvacuationsResponse
-	58,  // 237: federator.v1.Operator.Evacuate:output_type -> federator.v1.EvacuationInfo
-	64,  // 238: federator.v1.Operator.StopEvacuation:output_type -> federator.v1.StopEvacuationResponse
-	66,  // 239: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	73,  // 240: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	73,  // 241: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	73,  // 242: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	71,  // 243: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	73,  // 244: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	77,  // 245: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	83,  // 246: federator.v1.Operator.CreateGate:output_type -> federator.v1.GateInfo
-	83,  // 247: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	83,  // 248: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	82,  // 249: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	85,  // 250: federator.v1.Operator.DeleteGate:output_type -> federator.v1.DeleteGateResponse
-	87,  // 251: federator.v1.Operator.ApplySchedule:output_type -> federator.v1.ApplyScheduleResponse
-	89,  // 252: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	92,  // 253: federator.v1.Operator.DeleteSchedule:output_type -> federator.v1.DeleteScheduleResponse
-	73,  // 254: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	95,  // 255: federator.v1.Operator.ApplyServices:output_type -> federator.v1.ApplyServicesResponse
-	98,  // 256: federator.v1.Operator.DeleteService:output_type -> federator.v1.DeleteServiceResponse
-	100, // 257: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	103, // 258: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	105, // 259: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	107, // 260: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	110, // 261: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	112, // 262: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	124, // 263: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	170, // 264: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
-	171, // 265: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
-	126, // 266: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
-	129, // 267: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
-	105, // 268: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
-	131, // 269: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
-	133, // 270: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
-	135, // 271: federator.v1.Operator.DeleteTrustDomain:output_type -> federator.v1.DeleteTrustDomainResponse
-	137, // 272: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	140, // 273: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	142, // 274: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	144, // 275: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	146, // 276: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	172, // 277: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	114, // 278: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	173, // 279: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	149, // 280: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
-	151, // 281: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
-	116, // 282: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	118, // 283: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	118, // 284: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	174, // 285: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	175, // 286: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	218, // [218:287] is the sub-list for method output_type
-	149, // [149:218] is the sub-list for method input_type
-	149, // [149:149] is the sub-list for extension type_name
-	149, // [149:149] is the sub-list for extension extendee
-	0,   // [0:149] is the sub-list for field type_name
+	118, // 51: federator.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	118, // 52: federator.v1.ObjectMeta.written:type_name -> google.protobuf.Timestamp
+	118, // 53: federator.v1.EvacuationInfo.started:type_name -> google.protobuf.Timestamp
+	119, // 54: federator.v1.EvacuationInfo.duration:type_name -> google.protobuf.Duration
+	118, // 55: federator.v1.EvacuationInfo.until:type_name -> google.protobuf.Timestamp
+	119, // 56: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
+	36,  // 57: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
+	40,  // 58: federator.v1.EvacuationInfo.scope:type_name -> federator.v1.EvacuationScope
+	119, // 59: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	12,  // 60: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
+	49,  // 61: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
+	118, // 62: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	118, // 63: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	118, // 64: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	119, // 65: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	119, // 66: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	119, // 67: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	119, // 68: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	119, // 69: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	119, // 70: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	50,  // 71: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
+	119, // 72: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	119, // 73: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	51,  // 74: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
+	118, // 75: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	119, // 76: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	12,  // 77: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
+	58,  // 78: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
+	118, // 79: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	36,  // 80: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 81: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
+	61,  // 82: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
+	36,  // 83: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
+	118, // 84: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	121, // 85: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	119, // 86: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	65,  // 87: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
+	118, // 88: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	118, // 89: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	118, // 90: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	12,  // 91: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
+	65,  // 92: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
+	119, // 93: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	118, // 94: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	36,  // 95: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 96: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
+	72,  // 97: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
+	122, // 98: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	83,  // 99: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
+	118, // 100: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	119, // 101: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	119, // 102: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	91,  // 103: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
+	118, // 104: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	36,  // 105: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 106: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
+	91,  // 107: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
+	118, // 108: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	118, // 109: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	36,  // 110: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
+	95,  // 111: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
+	115, // 112: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	119, // 113: federator.v1.RequireMTLSRequest.window:type_name -> google.protobuf.Duration
+	116, // 114: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	36,  // 115: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
+	100, // 116: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
+	12,  // 117: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	99,  // 118: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	123, // 119: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 120: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	124, // 121: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	109, // 122: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
+	12,  // 123: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
+	109, // 124: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
+	0,   // 125: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 126: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 127: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 128: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 129: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 130: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 131: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	33,  // 132: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	85,  // 133: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	37,  // 134: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	41,  // 135: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	43,  // 136: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	44,  // 137: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	45,  // 138: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	46,  // 139: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	48,  // 140: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	52,  // 141: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	54,  // 142: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	55,  // 143: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	56,  // 144: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	59,  // 145: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	62,  // 146: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	63,  // 147: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	66,  // 148: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	68,  // 149: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	70,  // 150: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	73,  // 151: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	75,  // 152: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	87,  // 153: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	125, // 154: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	126, // 155: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	89,  // 156: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	92,  // 157: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	68,  // 158: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	94,  // 159: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	96,  // 160: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	98,  // 161: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	101, // 162: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	103, // 163: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	105, // 164: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	107, // 165: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	127, // 166: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	77,  // 167: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	128, // 168: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	110, // 169: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
+	112, // 170: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
+	79,  // 171: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	81,  // 172: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	84,  // 173: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	129, // 174: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	130, // 175: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 176: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 177: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 178: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 179: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 180: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 181: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 182: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	34,  // 183: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	86,  // 184: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	38,  // 185: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	42,  // 186: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	49,  // 187: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	49,  // 188: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	49,  // 189: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	47,  // 190: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	49,  // 191: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	53,  // 192: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	58,  // 193: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	58,  // 194: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	57,  // 195: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	60,  // 196: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	49,  // 197: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	64,  // 198: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	67,  // 199: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	69,  // 200: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	71,  // 201: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	74,  // 202: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	76,  // 203: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	88,  // 204: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	131, // 205: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	132, // 206: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	90,  // 207: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	93,  // 208: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	69,  // 209: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	95,  // 210: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	97,  // 211: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	99,  // 212: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	102, // 213: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	104, // 214: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	106, // 215: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	108, // 216: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	133, // 217: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	78,  // 218: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	134, // 219: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	111, // 220: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
+	113, // 221: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
+	80,  // 222: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	82,  // 223: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	82,  // 224: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	135, // 225: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	136, // 226: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	176, // [176:227] is the sub-list for method output_type
+	125, // [125:176] is the sub-list for method input_type
+	125, // [125:125] is the sub-list for extension type_name
+	125, // [125:125] is the sub-list for extension extendee
+	0,   // [0:125] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }
@@ -12102,14 +9670,14 @@ func file_federator_v1_operator_proto_init() {
 	file_federator_v1_operator_proto_msgTypes[25].OneofWrappers = []any{}
 	file_federator_v1_operator_proto_msgTypes[29].OneofWrappers = []any{}
 	file_federator_v1_operator_proto_msgTypes[31].OneofWrappers = []any{}
-	file_federator_v1_operator_proto_msgTypes[58].OneofWrappers = []any{}
+	file_federator_v1_operator_proto_msgTypes[39].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_v1_operator_proto_rawDesc), len(file_federator_v1_operator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   156,
+			NumMessages:   117,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

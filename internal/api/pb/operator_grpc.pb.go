@@ -28,18 +28,7 @@ const (
 	Operator_Resolve_FullMethodName            = "/federator.v1.Operator/Resolve"
 	Operator_ListAudit_FullMethodName          = "/federator.v1.Operator/ListAudit"
 	Operator_GetTrust_FullMethodName           = "/federator.v1.Operator/GetTrust"
-	Operator_ListPolicies_FullMethodName       = "/federator.v1.Operator/ListPolicies"
-	Operator_GetPolicy_FullMethodName          = "/federator.v1.Operator/GetPolicy"
-	Operator_ApplyPolicy_FullMethodName        = "/federator.v1.Operator/ApplyPolicy"
-	Operator_DeletePolicy_FullMethodName       = "/federator.v1.Operator/DeletePolicy"
-	Operator_ListExportRules_FullMethodName    = "/federator.v1.Operator/ListExportRules"
-	Operator_GetExportRule_FullMethodName      = "/federator.v1.Operator/GetExportRule"
-	Operator_ApplyExportRules_FullMethodName   = "/federator.v1.Operator/ApplyExportRules"
-	Operator_DeleteExportRule_FullMethodName   = "/federator.v1.Operator/DeleteExportRule"
 	Operator_CheckExport_FullMethodName        = "/federator.v1.Operator/CheckExport"
-	Operator_ListEvacuations_FullMethodName    = "/federator.v1.Operator/ListEvacuations"
-	Operator_Evacuate_FullMethodName           = "/federator.v1.Operator/Evacuate"
-	Operator_StopEvacuation_FullMethodName     = "/federator.v1.Operator/StopEvacuation"
 	Operator_PlanDrill_FullMethodName          = "/federator.v1.Operator/PlanDrill"
 	Operator_StartDrill_FullMethodName         = "/federator.v1.Operator/StartDrill"
 	Operator_StopDrill_FullMethodName          = "/federator.v1.Operator/StopDrill"
@@ -47,17 +36,11 @@ const (
 	Operator_ListDrills_FullMethodName         = "/federator.v1.Operator/ListDrills"
 	Operator_GetDrill_FullMethodName           = "/federator.v1.Operator/GetDrill"
 	Operator_ReportDrill_FullMethodName        = "/federator.v1.Operator/ReportDrill"
-	Operator_CreateGate_FullMethodName         = "/federator.v1.Operator/CreateGate"
 	Operator_OpenGate_FullMethodName           = "/federator.v1.Operator/OpenGate"
 	Operator_CloseGate_FullMethodName          = "/federator.v1.Operator/CloseGate"
 	Operator_ListGates_FullMethodName          = "/federator.v1.Operator/ListGates"
-	Operator_DeleteGate_FullMethodName         = "/federator.v1.Operator/DeleteGate"
-	Operator_ApplySchedule_FullMethodName      = "/federator.v1.Operator/ApplySchedule"
 	Operator_ListSchedules_FullMethodName      = "/federator.v1.Operator/ListSchedules"
-	Operator_DeleteSchedule_FullMethodName     = "/federator.v1.Operator/DeleteSchedule"
 	Operator_RunSchedule_FullMethodName        = "/federator.v1.Operator/RunSchedule"
-	Operator_ApplyServices_FullMethodName      = "/federator.v1.Operator/ApplyServices"
-	Operator_DeleteService_FullMethodName      = "/federator.v1.Operator/DeleteService"
 	Operator_CreateToken_FullMethodName        = "/federator.v1.Operator/CreateToken"
 	Operator_ListTokens_FullMethodName         = "/federator.v1.Operator/ListTokens"
 	Operator_RevokeToken_FullMethodName        = "/federator.v1.Operator/RevokeToken"
@@ -72,7 +55,6 @@ const (
 	Operator_RevokeMachineToken_FullMethodName = "/federator.v1.Operator/RevokeMachineToken"
 	Operator_PutTrustDomain_FullMethodName     = "/federator.v1.Operator/PutTrustDomain"
 	Operator_ListTrustDomains_FullMethodName   = "/federator.v1.Operator/ListTrustDomains"
-	Operator_DeleteTrustDomain_FullMethodName  = "/federator.v1.Operator/DeleteTrustDomain"
 	Operator_RequireMTLS_FullMethodName        = "/federator.v1.Operator/RequireMTLS"
 	Operator_ListMTLS_FullMethodName           = "/federator.v1.Operator/ListMTLS"
 	Operator_DeleteMTLS_FullMethodName         = "/federator.v1.Operator/DeleteMTLS"
@@ -112,21 +94,8 @@ type OperatorClient interface {
 	// GetTrust tells what proves the replicas of this region to those who have no
 	// certificate.
 	GetTrust(ctx context.Context, in *GetTrustRequest, opts ...grpc.CallOption) (*GetTrustResponse, error)
-	ListPolicies(ctx context.Context, in *ListPoliciesRequest, opts ...grpc.CallOption) (*ListPoliciesResponse, error)
-	GetPolicy(ctx context.Context, in *GetPolicyRequest, opts ...grpc.CallOption) (*PolicyInfo, error)
-	ApplyPolicy(ctx context.Context, in *ApplyPolicyRequest, opts ...grpc.CallOption) (*ApplyPolicyResponse, error)
-	DeletePolicy(ctx context.Context, in *DeletePolicyRequest, opts ...grpc.CallOption) (*DeletePolicyResponse, error)
-	ListExportRules(ctx context.Context, in *ListExportRulesRequest, opts ...grpc.CallOption) (*ListExportRulesResponse, error)
-	GetExportRule(ctx context.Context, in *GetExportRuleRequest, opts ...grpc.CallOption) (*ExportRuleInfo, error)
-	// The rules of one file: all of them are judged together, and then written one by
-	// one so that nothing is taken away in between that is exported in the end.
-	ApplyExportRules(ctx context.Context, in *ApplyExportRulesRequest, opts ...grpc.CallOption) (*ApplyExportRulesResponse, error)
-	DeleteExportRule(ctx context.Context, in *DeleteExportRuleRequest, opts ...grpc.CallOption) (*DeleteExportRuleResponse, error)
 	// What the rules say of one service of one cluster.
 	CheckExport(ctx context.Context, in *CheckExportRequest, opts ...grpc.CallOption) (*CheckExportResponse, error)
-	ListEvacuations(ctx context.Context, in *ListEvacuationsRequest, opts ...grpc.CallOption) (*ListEvacuationsResponse, error)
-	Evacuate(ctx context.Context, in *EvacuateRequest, opts ...grpc.CallOption) (*EvacuationInfo, error)
-	StopEvacuation(ctx context.Context, in *StopEvacuationRequest, opts ...grpc.CallOption) (*StopEvacuationResponse, error)
 	// PlanDrill says where traffic would go during a drill and what would break.
 	PlanDrill(ctx context.Context, in *PlanDrillRequest, opts ...grpc.CallOption) (*PlanDrillResponse, error)
 	// StartDrill begins a drill, unless its plan is unsafe and it is not forced.
@@ -136,20 +105,13 @@ type OperatorClient interface {
 	ListDrills(ctx context.Context, in *ListDrillsRequest, opts ...grpc.CallOption) (*ListDrillsResponse, error)
 	GetDrill(ctx context.Context, in *GetDrillRequest, opts ...grpc.CallOption) (*DrillInfo, error)
 	ReportDrill(ctx context.Context, in *ReportDrillRequest, opts ...grpc.CallOption) (*ReportDrillResponse, error)
-	CreateGate(ctx context.Context, in *CreateGateRequest, opts ...grpc.CallOption) (*GateInfo, error)
 	// OpenGate is for the operators only that the gate names.
 	OpenGate(ctx context.Context, in *OpenGateRequest, opts ...grpc.CallOption) (*GateInfo, error)
 	CloseGate(ctx context.Context, in *CloseGateRequest, opts ...grpc.CallOption) (*GateInfo, error)
 	ListGates(ctx context.Context, in *ListGatesRequest, opts ...grpc.CallOption) (*ListGatesResponse, error)
-	DeleteGate(ctx context.Context, in *DeleteGateRequest, opts ...grpc.CallOption) (*DeleteGateResponse, error)
-	ApplySchedule(ctx context.Context, in *ApplyScheduleRequest, opts ...grpc.CallOption) (*ApplyScheduleResponse, error)
 	ListSchedules(ctx context.Context, in *ListSchedulesRequest, opts ...grpc.CallOption) (*ListSchedulesResponse, error)
-	DeleteSchedule(ctx context.Context, in *DeleteScheduleRequest, opts ...grpc.CallOption) (*DeleteScheduleResponse, error)
 	// RunSchedule begins the drill of a schedule now, as an operator's.
 	RunSchedule(ctx context.Context, in *RunScheduleRequest, opts ...grpc.CallOption) (*DrillInfo, error)
-	// ApplyServices makes the operator a source of services.
-	ApplyServices(ctx context.Context, in *ApplyServicesRequest, opts ...grpc.CallOption) (*ApplyServicesResponse, error)
-	DeleteService(ctx context.Context, in *DeleteServiceRequest, opts ...grpc.CallOption) (*DeleteServiceResponse, error)
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
 	ListTokens(ctx context.Context, in *ListTokensRequest, opts ...grpc.CallOption) (*ListTokensResponse, error)
 	RevokeToken(ctx context.Context, in *RevokeTokenRequest, opts ...grpc.CallOption) (*RevokeTokenResponse, error)
@@ -169,7 +131,6 @@ type OperatorClient interface {
 	// PutTrustDomain federates with a foreign trust domain, in place of what was said of it before.
 	PutTrustDomain(ctx context.Context, in *PutTrustDomainRequest, opts ...grpc.CallOption) (*TrustDomainInfo, error)
 	ListTrustDomains(ctx context.Context, in *ListTrustDomainsRequest, opts ...grpc.CallOption) (*ListTrustDomainsResponse, error)
-	DeleteTrustDomain(ctx context.Context, in *DeleteTrustDomainRequest, opts ...grpc.CallOption) (*DeleteTrustDomainResponse, error)
 	// RequireMTLS writes the mTLS policy of a service, in place of the one before.
 	RequireMTLS(ctx context.Context, in *RequireMTLSRequest, opts ...grpc.CallOption) (*MTLSInfo, error)
 	ListMTLS(ctx context.Context, in *ListMTLSRequest, opts ...grpc.CallOption) (*ListMTLSResponse, error)
@@ -294,120 +255,10 @@ func (c *operatorClient) GetTrust(ctx context.Context, in *GetTrustRequest, opts
 	return out, nil
 }
 
-func (c *operatorClient) ListPolicies(ctx context.Context, in *ListPoliciesRequest, opts ...grpc.CallOption) (*ListPoliciesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListPoliciesResponse)
-	err := c.cc.Invoke(ctx, Operator_ListPolicies_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) GetPolicy(ctx context.Context, in *GetPolicyRequest, opts ...grpc.CallOption) (*PolicyInfo, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(PolicyInfo)
-	err := c.cc.Invoke(ctx, Operator_GetPolicy_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) ApplyPolicy(ctx context.Context, in *ApplyPolicyRequest, opts ...grpc.CallOption) (*ApplyPolicyResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ApplyPolicyResponse)
-	err := c.cc.Invoke(ctx, Operator_ApplyPolicy_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) DeletePolicy(ctx context.Context, in *DeletePolicyRequest, opts ...grpc.CallOption) (*DeletePolicyResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeletePolicyResponse)
-	err := c.cc.Invoke(ctx, Operator_DeletePolicy_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) ListExportRules(ctx context.Context, in *ListExportRulesRequest, opts ...grpc.CallOption) (*ListExportRulesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListExportRulesResponse)
-	err := c.cc.Invoke(ctx, Operator_ListExportRules_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) GetExportRule(ctx context.Context, in *GetExportRuleRequest, opts ...grpc.CallOption) (*ExportRuleInfo, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ExportRuleInfo)
-	err := c.cc.Invoke(ctx, Operator_GetExportRule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) ApplyExportRules(ctx context.Context, in *ApplyExportRulesRequest, opts ...grpc.CallOption) (*ApplyExportRulesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ApplyExportRulesResponse)
-	err := c.cc.Invoke(ctx, Operator_ApplyExportRules_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) DeleteExportRule(ctx context.Context, in *DeleteExportRuleRequest, opts ...grpc.CallOption) (*DeleteExportRuleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeleteExportRuleResponse)
-	err := c.cc.Invoke(ctx, Operator_DeleteExportRule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *operatorClient) CheckExport(ctx context.Context, in *CheckExportRequest, opts ...grpc.CallOption) (*CheckExportResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CheckExportResponse)
 	err := c.cc.Invoke(ctx, Operator_CheckExport_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) ListEvacuations(ctx context.Context, in *ListEvacuationsRequest, opts ...grpc.CallOption) (*ListEvacuationsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListEvacuationsResponse)
-	err := c.cc.Invoke(ctx, Operator_ListEvacuations_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) Evacuate(ctx context.Context, in *EvacuateRequest, opts ...grpc.CallOption) (*EvacuationInfo, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(EvacuationInfo)
-	err := c.cc.Invoke(ctx, Operator_Evacuate_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) StopEvacuation(ctx context.Context, in *StopEvacuationRequest, opts ...grpc.CallOption) (*StopEvacuationResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(StopEvacuationResponse)
-	err := c.cc.Invoke(ctx, Operator_StopEvacuation_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -484,16 +335,6 @@ func (c *operatorClient) ReportDrill(ctx context.Context, in *ReportDrillRequest
 	return out, nil
 }
 
-func (c *operatorClient) CreateGate(ctx context.Context, in *CreateGateRequest, opts ...grpc.CallOption) (*GateInfo, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(GateInfo)
-	err := c.cc.Invoke(ctx, Operator_CreateGate_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *operatorClient) OpenGate(ctx context.Context, in *OpenGateRequest, opts ...grpc.CallOption) (*GateInfo, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GateInfo)
@@ -524,26 +365,6 @@ func (c *operatorClient) ListGates(ctx context.Context, in *ListGatesRequest, op
 	return out, nil
 }
 
-func (c *operatorClient) DeleteGate(ctx context.Context, in *DeleteGateRequest, opts ...grpc.CallOption) (*DeleteGateResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeleteGateResponse)
-	err := c.cc.Invoke(ctx, Operator_DeleteGate_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) ApplySchedule(ctx context.Context, in *ApplyScheduleRequest, opts ...grpc.CallOption) (*ApplyScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ApplyScheduleResponse)
-	err := c.cc.Invoke(ctx, Operator_ApplySchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *operatorClient) ListSchedules(ctx context.Context, in *ListSchedulesRequest, opts ...grpc.CallOption) (*ListSchedulesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListSchedulesResponse)
@@ -554,40 +375,10 @@ func (c *operatorClient) ListSchedules(ctx context.Context, in *ListSchedulesReq
 	return out, nil
 }
 
-func (c *operatorClient) DeleteSchedule(ctx context.Context, in *DeleteScheduleRequest, opts ...grpc.CallOption) (*DeleteScheduleResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeleteScheduleResponse)
-	err := c.cc.Invoke(ctx, Operator_DeleteSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *operatorClient) RunSchedule(ctx context.Context, in *RunScheduleRequest, opts ...grpc.CallOption) (*DrillInfo, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DrillInfo)
 	err := c.cc.Invoke(ctx, Operator_RunSchedule_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) ApplyServices(ctx context.Context, in *ApplyServicesRequest, opts ...grpc.CallOption) (*ApplyServicesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ApplyServicesResponse)
-	err := c.cc.Invoke(ctx, Operator_ApplyServices_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) DeleteService(ctx context.Context, in *DeleteServiceRequest, opts ...grpc.CallOption) (*DeleteServiceResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeleteServiceResponse)
-	err := c.cc.Invoke(ctx, Operator_DeleteService_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -728,16 +519,6 @@ func (c *operatorClient) ListTrustDomains(ctx context.Context, in *ListTrustDoma
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListTrustDomainsResponse)
 	err := c.cc.Invoke(ctx, Operator_ListTrustDomains_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *operatorClient) DeleteTrustDomain(ctx context.Context, in *DeleteTrustDomainRequest, opts ...grpc.CallOption) (*DeleteTrustDomainResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeleteTrustDomainResponse)
-	err := c.cc.Invoke(ctx, Operator_DeleteTrustDomain_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -925,21 +706,8 @@ type OperatorServer interface {
 	// GetTrust tells what proves the replicas of this region to those who have no
 	// certificate.
 	GetTrust(context.Context, *GetTrustRequest) (*GetTrustResponse, error)
-	ListPolicies(context.Context, *ListPoliciesRequest) (*ListPoliciesResponse, error)
-	GetPolicy(context.Context, *GetPolicyRequest) (*PolicyInfo, error)
-	ApplyPolicy(context.Context, *ApplyPolicyRequest) (*ApplyPolicyResponse, error)
-	DeletePolicy(context.Context, *DeletePolicyRequest) (*DeletePolicyResponse, error)
-	ListExportRules(context.Context, *ListExportRulesRequest) (*ListExportRulesResponse, error)
-	GetExportRule(context.Context, *GetExportRuleRequest) (*ExportRuleInfo, error)
-	// The rules of one file: all of them are judged together, and then written one by
-	// one so that nothing is taken away in between that is exported in the end.
-	ApplyExportRules(context.Context, *ApplyExportRulesRequest) (*ApplyExportRulesResponse, error)
-	DeleteExportRule(context.Context, *DeleteExportRuleRequest) (*DeleteExportRuleResponse, error)
 	// What the rules say of one service of one cluster.
 	CheckExport(context.Context, *CheckExportRequest) (*CheckExportResponse, error)
-	ListEvacuations(context.Context, *ListEvacuationsRequest) (*ListEvacuationsResponse, error)
-	Evacuate(context.Context, *EvacuateRequest) (*EvacuationInfo, error)
-	StopEvacuation(context.Context, *StopEvacuationRequest) (*StopEvacuationResponse, error)
 	// PlanDrill says where traffic would go during a drill and what would break.
 	PlanDrill(context.Context, *PlanDrillRequest) (*PlanDrillResponse, error)
 	// StartDrill begins a drill, unless its plan is unsafe and it is not forced.
@@ -949,20 +717,13 @@ type OperatorServer interface {
 	ListDrills(context.Context, *ListDrillsRequest) (*ListDrillsResponse, error)
 	GetDrill(context.Context, *GetDrillRequest) (*DrillInfo, error)
 	ReportDrill(context.Context, *ReportDrillRequest) (*ReportDrillResponse, error)
-	CreateGate(context.Context, *CreateGateRequest) (*GateInfo, error)
 	// OpenGate is for the operators only that the gate names.
 	OpenGate(context.Context, *OpenGateRequest) (*GateInfo, error)
 	CloseGate(context.Context, *CloseGateRequest) (*GateInfo, error)
 	ListGates(context.Context, *ListGatesRequest) (*ListGatesResponse, error)
-	DeleteGate(context.Context, *DeleteGateRequest) (*DeleteGateResponse, error)
-	ApplySchedule(context.Context, *ApplyScheduleRequest) (*ApplyScheduleResponse, error)
 	ListSchedules(context.Context, *ListSchedulesRequest) (*ListSchedulesResponse, error)
-	DeleteSchedule(context.Context, *DeleteScheduleRequest) (*DeleteScheduleResponse, error)
 	// RunSchedule begins the drill of a schedule now, as an operator's.
 	RunSchedule(context.Context, *RunScheduleRequest) (*DrillInfo, error)
-	// ApplyServices makes the operator a source of services.
-	ApplyServices(context.Context, *ApplyServicesRequest) (*ApplyServicesResponse, error)
-	DeleteService(context.Context, *DeleteServiceRequest) (*DeleteServiceResponse, error)
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
 	ListTokens(context.Context, *ListTokensRequest) (*ListTokensResponse, error)
 	RevokeToken(context.Context, *RevokeTokenRequest) (*RevokeTokenResponse, error)
@@ -982,7 +743,6 @@ type OperatorServer interface {
 	// PutTrustDomain federates with a foreign trust domain, in place of what was said of it before.
 	PutTrustDomain(context.Context, *PutTrustDomainRequest) (*TrustDomainInfo, error)
 	ListTrustDomains(context.Context, *ListTrustDomainsRequest) (*ListTrustDomainsResponse, error)
-	DeleteTrustDomain(context.Context, *DeleteTrustDomainRequest) (*DeleteTrustDomainResponse, error)
 	// RequireMTLS writes the mTLS policy of a service, in place of the one before.
 	RequireMTLS(context.Context, *RequireMTLSRequest) (*MTLSInfo, error)
 	ListMTLS(context.Context, *ListMTLSRequest) (*ListMTLSResponse, error)
@@ -1044,41 +804,8 @@ func (UnimplementedOperatorServer) ListAudit(context.Context, *ListAuditRequest)
 func (UnimplementedOperatorServer) GetTrust(context.Context, *GetTrustRequest) (*GetTrustResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetTrust not implemented")
 }
-func (UnimplementedOperatorServer) ListPolicies(context.Context, *ListPoliciesRequest) (*ListPoliciesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListPolicies not implemented")
-}
-func (UnimplementedOperatorServer) GetPolicy(context.Context, *GetPolicyRequest) (*PolicyInfo, error) {
-	return nil, status.Error(codes.Unimplemented, "method GetPolicy not implemented")
-}
-func (UnimplementedOperatorServer) ApplyPolicy(context.Context, *ApplyPolicyRequest) (*ApplyPolicyResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ApplyPolicy not implemented")
-}
-func (UnimplementedOperatorServer) DeletePolicy(context.Context, *DeletePolicyRequest) (*DeletePolicyResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeletePolicy not implemented")
-}
-func (UnimplementedOperatorServer) ListExportRules(context.Context, *ListExportRulesRequest) (*ListExportRulesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListExportRules not implemented")
-}
-func (UnimplementedOperatorServer) GetExportRule(context.Context, *GetExportRuleRequest) (*ExportRuleInfo, error) {
-	return nil, status.Error(codes.Unimplemented, "method GetExportRule not implemented")
-}
-func (UnimplementedOperatorServer) ApplyExportRules(context.Context, *ApplyExportRulesRequest) (*ApplyExportRulesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ApplyExportRules not implemented")
-}
-func (UnimplementedOperatorServer) DeleteExportRule(context.Context, *DeleteExportRuleRequest) (*DeleteExportRuleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeleteExportRule not implemented")
-}
 func (UnimplementedOperatorServer) CheckExport(context.Context, *CheckExportRequest) (*CheckExportResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckExport not implemented")
-}
-func (UnimplementedOperatorServer) ListEvacuations(context.Context, *ListEvacuationsRequest) (*ListEvacuationsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListEvacuations not implemented")
-}
-func (UnimplementedOperatorServer) Evacuate(context.Context, *EvacuateRequest) (*EvacuationInfo, error) {
-	return nil, status.Error(codes.Unimplemented, "method Evacuate not implemented")
-}
-func (UnimplementedOperatorServer) StopEvacuation(context.Context, *StopEvacuationRequest) (*StopEvacuationResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method StopEvacuation not implemented")
 }
 func (UnimplementedOperatorServer) PlanDrill(context.Context, *PlanDrillRequest) (*PlanDrillResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PlanDrill not implemented")
@@ -1101,9 +828,6 @@ func (UnimplementedOperatorServer) GetDrill(context.Context, *GetDrillRequest) (
 func (UnimplementedOperatorServer) ReportDrill(context.Context, *ReportDrillRequest) (*ReportDrillResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportDrill not implemented")
 }
-func (UnimplementedOperatorServer) CreateGate(context.Context, *CreateGateRequest) (*GateInfo, error) {
-	return nil, status.Error(codes.Unimplemented, "method CreateGate not implemented")
-}
 func (UnimplementedOperatorServer) OpenGate(context.Context, *OpenGateRequest) (*GateInfo, error) {
 	return nil, status.Error(codes.Unimplemented, "method OpenGate not implemented")
 }
@@ -1113,26 +837,11 @@ func (UnimplementedOperatorServer) CloseGate(context.Context, *CloseGateRequest)
 func (UnimplementedOperatorServer) ListGates(context.Context, *ListGatesRequest) (*ListGatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListGates not implemented")
 }
-func (UnimplementedOperatorServer) DeleteGate(context.Context, *DeleteGateRequest) (*DeleteGateResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeleteGate not implemented")
-}
-func (UnimplementedOperatorServer) ApplySchedule(context.Context, *ApplyScheduleRequest) (*ApplyScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ApplySchedule not implemented")
-}
 func (UnimplementedOperatorServer) ListSchedules(context.Context, *ListSchedulesRequest) (*ListSchedulesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListSchedules not implemented")
 }
-func (UnimplementedOperatorServer) DeleteSchedule(context.Context, *DeleteScheduleRequest) (*DeleteScheduleResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeleteSchedule not implemented")
-}
 func (UnimplementedOperatorServer) RunSchedule(context.Context, *RunScheduleRequest) (*DrillInfo, error) {
 	return nil, status.Error(codes.Unimplemented, "method RunSchedule not implemented")
-}
-func (UnimplementedOperatorServer) ApplyServices(context.Context, *ApplyServicesRequest) (*ApplyServicesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ApplyServices not implemented")
-}
-func (UnimplementedOperatorServer) DeleteService(context.Context, *DeleteServiceRequest) (*DeleteServiceResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeleteService not implemented")
 }
 func (UnimplementedOperatorServer) CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateToken not implemented")
@@ -1175,9 +884,6 @@ func (UnimplementedOperatorServer) PutTrustDomain(context.Context, *PutTrustDoma
 }
 func (UnimplementedOperatorServer) ListTrustDomains(context.Context, *ListTrustDomainsRequest) (*ListTrustDomainsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListTrustDomains not implemented")
-}
-func (UnimplementedOperatorServer) DeleteTrustDomain(context.Context, *DeleteTrustDomainRequest) (*DeleteTrustDomainResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeleteTrustDomain not implemented")
 }
 func (UnimplementedOperatorServer) RequireMTLS(context.Context, *RequireMTLSRequest) (*MTLSInfo, error) {
 	return nil, status.Error(codes.Unimplemented, "method RequireMTLS not implemented")
@@ -1407,150 +1113,6 @@ func _Operator_GetTrust_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Operator_ListPolicies_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListPoliciesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).ListPolicies(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_ListPolicies_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).ListPolicies(ctx, req.(*ListPoliciesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_GetPolicy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(GetPolicyRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).GetPolicy(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_GetPolicy_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).GetPolicy(ctx, req.(*GetPolicyRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_ApplyPolicy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ApplyPolicyRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).ApplyPolicy(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_ApplyPolicy_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).ApplyPolicy(ctx, req.(*ApplyPolicyRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_DeletePolicy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeletePolicyRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).DeletePolicy(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_DeletePolicy_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).DeletePolicy(ctx, req.(*DeletePolicyRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_ListExportRules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListExportRulesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).ListExportRules(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_ListExportRules_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).ListExportRules(ctx, req.(*ListExportRulesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_GetExportRule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(GetExportRuleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).GetExportRule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_GetExportRule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).GetExportRule(ctx, req.(*GetExportRuleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_ApplyExportRules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ApplyExportRulesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).ApplyExportRules(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_ApplyExportRules_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).ApplyExportRules(ctx, req.(*ApplyExportRulesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_DeleteExportRule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeleteExportRuleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).DeleteExportRule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_DeleteExportRule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).DeleteExportRule(ctx, req.(*DeleteExportRuleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Operator_CheckExport_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CheckExportRequest)
 	if err := dec(in); err != nil {
@@ -1565,60 +1127,6 @@ func _Operator_CheckExport_Handler(srv interface{}, ctx context.Context, dec fun
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServer).CheckExport(ctx, req.(*CheckExportRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_ListEvacuations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListEvacuationsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).ListEvacuations(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_ListEvacuations_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).ListEvacuations(ctx, req.(*ListEvacuationsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_Evacuate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(EvacuateRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).Evacuate(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_Evacuate_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).Evacuate(ctx, req.(*EvacuateRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_StopEvacuation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(StopEvacuationRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).StopEvacuation(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_StopEvacuation_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).StopEvacuation(ctx, req.(*StopEvacuationRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1749,24 +1257,6 @@ func _Operator_ReportDrill_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Operator_CreateGate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(CreateGateRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).CreateGate(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_CreateGate_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).CreateGate(ctx, req.(*CreateGateRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Operator_OpenGate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(OpenGateRequest)
 	if err := dec(in); err != nil {
@@ -1821,42 +1311,6 @@ func _Operator_ListGates_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Operator_DeleteGate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeleteGateRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).DeleteGate(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_DeleteGate_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).DeleteGate(ctx, req.(*DeleteGateRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_ApplySchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ApplyScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).ApplySchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_ApplySchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).ApplySchedule(ctx, req.(*ApplyScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Operator_ListSchedules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListSchedulesRequest)
 	if err := dec(in); err != nil {
@@ -1875,24 +1329,6 @@ func _Operator_ListSchedules_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Operator_DeleteSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeleteScheduleRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).DeleteSchedule(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_DeleteSchedule_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).DeleteSchedule(ctx, req.(*DeleteScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _Operator_RunSchedule_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RunScheduleRequest)
 	if err := dec(in); err != nil {
@@ -1907,42 +1343,6 @@ func _Operator_RunSchedule_Handler(srv interface{}, ctx context.Context, dec fun
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServer).RunSchedule(ctx, req.(*RunScheduleRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_ApplyServices_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ApplyServicesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).ApplyServices(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_ApplyServices_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).ApplyServices(ctx, req.(*ApplyServicesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_DeleteService_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeleteServiceRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).DeleteService(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_DeleteService_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).DeleteService(ctx, req.(*DeleteServiceRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2195,24 +1595,6 @@ func _Operator_ListTrustDomains_Handler(srv interface{}, ctx context.Context, de
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServer).ListTrustDomains(ctx, req.(*ListTrustDomainsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Operator_DeleteTrustDomain_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeleteTrustDomainRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(OperatorServer).DeleteTrustDomain(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Operator_DeleteTrustDomain_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(OperatorServer).DeleteTrustDomain(ctx, req.(*DeleteTrustDomainRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2524,52 +1906,8 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Operator_GetTrust_Handler,
 		},
 		{
-			MethodName: "ListPolicies",
-			Handler:    _Operator_ListPolicies_Handler,
-		},
-		{
-			MethodName: "GetPolicy",
-			Handler:    _Operator_GetPolicy_Handler,
-		},
-		{
-			MethodName: "ApplyPolicy",
-			Handler:    _Operator_ApplyPolicy_Handler,
-		},
-		{
-			MethodName: "DeletePolicy",
-			Handler:    _Operator_DeletePolicy_Handler,
-		},
-		{
-			MethodName: "ListExportRules",
-			Handler:    _Operator_ListExportRules_Handler,
-		},
-		{
-			MethodName: "GetExportRule",
-			Handler:    _Operator_GetExportRule_Handler,
-		},
-		{
-			MethodName: "ApplyExportRules",
-			Handler:    _Operator_ApplyExportRules_Handler,
-		},
-		{
-			MethodName: "DeleteExportRule",
-			Handler:    _Operator_DeleteExportRule_Handler,
-		},
-		{
 			MethodName: "CheckExport",
 			Handler:    _Operator_CheckExport_Handler,
-		},
-		{
-			MethodName: "ListEvacuations",
-			Handler:    _Operator_ListEvacuations_Handler,
-		},
-		{
-			MethodName: "Evacuate",
-			Handler:    _Operator_Evacuate_Handler,
-		},
-		{
-			MethodName: "StopEvacuation",
-			Handler:    _Operator_StopEvacuation_Handler,
 		},
 		{
 			MethodName: "PlanDrill",
@@ -2600,10 +1938,6 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Operator_ReportDrill_Handler,
 		},
 		{
-			MethodName: "CreateGate",
-			Handler:    _Operator_CreateGate_Handler,
-		},
-		{
 			MethodName: "OpenGate",
 			Handler:    _Operator_OpenGate_Handler,
 		},
@@ -2616,32 +1950,12 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Operator_ListGates_Handler,
 		},
 		{
-			MethodName: "DeleteGate",
-			Handler:    _Operator_DeleteGate_Handler,
-		},
-		{
-			MethodName: "ApplySchedule",
-			Handler:    _Operator_ApplySchedule_Handler,
-		},
-		{
 			MethodName: "ListSchedules",
 			Handler:    _Operator_ListSchedules_Handler,
 		},
 		{
-			MethodName: "DeleteSchedule",
-			Handler:    _Operator_DeleteSchedule_Handler,
-		},
-		{
 			MethodName: "RunSchedule",
 			Handler:    _Operator_RunSchedule_Handler,
-		},
-		{
-			MethodName: "ApplyServices",
-			Handler:    _Operator_ApplyServices_Handler,
-		},
-		{
-			MethodName: "DeleteService",
-			Handler:    _Operator_DeleteService_Handler,
 		},
 		{
 			MethodName: "CreateToken",
@@ -2698,10 +2012,6 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListTrustDomains",
 			Handler:    _Operator_ListTrustDomains_Handler,
-		},
-		{
-			MethodName: "DeleteTrustDomain",
-			Handler:    _Operator_DeleteTrustDomain_Handler,
 		},
 		{
 			MethodName: "RequireMTLS",

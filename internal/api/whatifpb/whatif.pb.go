@@ -29,13 +29,11 @@ type AnalyzeRequest struct {
 	// NAMESPACE/NAME. Empty selects all services.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	// Regions and zones, and clusters, that are all lost together with the scope. The result is the only entry of
-	// Analysis.other_losses. Releases up to 0.6 ignore both fields.
+	// Analysis.other_losses.
 	Places   []string `protobuf:"bytes,3,rep,name=places,proto3" json:"places,omitempty"`
 	Clusters []string `protobuf:"bytes,4,rep,name=clusters,proto3" json:"clusters,omitempty"`
 	// Multiplies all demand, from 0.01 to 1000. The default is 1.
-	Factor float64 `protobuf:"fixed64,5,opt,name=factor,proto3" json:"factor,omitempty"`
-	// Without it, the verdict "unknown" is given as "ok", because the command line of release 0.6 takes any other for harm.
-	AcceptUnknown bool `protobuf:"varint,6,opt,name=accept_unknown,json=acceptUnknown,proto3" json:"accept_unknown,omitempty"`
+	Factor        float64 `protobuf:"fixed64,5,opt,name=factor,proto3" json:"factor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -105,13 +103,6 @@ func (x *AnalyzeRequest) GetFactor() float64 {
 	return 0
 }
 
-func (x *AnalyzeRequest) GetAcceptUnknown() bool {
-	if x != nil {
-		return x.AcceptUnknown
-	}
-	return false
-}
-
 type Analysis struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each region is followed by its zones.
@@ -127,7 +118,7 @@ type Analysis struct {
 	OtherLosses []*Loss `protobuf:"bytes,6,rep,name=other_losses,json=otherLosses,proto3" json:"other_losses,omitempty"`
 	// The services that have endpoints, of which none is usable now. The verdicts leave them out.
 	ServicesDown uint32 `protobuf:"varint,7,opt,name=services_down,json=servicesDown,proto3" json:"services_down,omitempty"`
-	// The factor that was applied. It is 0 from releases up to 0.6, which do not tell "unknown" from "ok".
+	// The factor that was applied.
 	Factor        float64 `protobuf:"fixed64,8,opt,name=factor,proto3" json:"factor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -226,7 +217,7 @@ type Loss struct {
 	Region string `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	// In Analysis.losses, it is empty for the whole region.
 	Zone string `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
-	// The first that applies of "broken", "overloaded", "unknown" and "ok".
+	// The first that applies of "broken", "overloaded", "unknown" and "ok". Read it through whatif.Ask.
 	Verdict string `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// The services that have endpoints there.
 	Services uint32 `protobuf:"varint,4,opt,name=services,proto3" json:"services,omitempty"`
@@ -1095,14 +1086,13 @@ var File_federator_whatif_v1_whatif_proto protoreflect.FileDescriptor
 
 const file_federator_whatif_v1_whatif_proto_rawDesc = "" +
 	"\n" +
-	" federator/whatif/v1/whatif.proto\x12\x13federator.whatif.v1\"\xb3\x01\n" +
+	" federator/whatif/v1/whatif.proto\x12\x13federator.whatif.v1\"\x92\x01\n" +
 	"\x0eAnalyzeRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x16\n" +
 	"\x06places\x18\x03 \x03(\tR\x06places\x12\x1a\n" +
 	"\bclusters\x18\x04 \x03(\tR\bclusters\x12\x16\n" +
-	"\x06factor\x18\x05 \x01(\x01R\x06factor\x12%\n" +
-	"\x0eaccept_unknown\x18\x06 \x01(\bR\racceptUnknown\"\xd5\x02\n" +
+	"\x06factor\x18\x05 \x01(\x01R\x06factorJ\x04\b\x06\x10\a\"\xd5\x02\n" +
 	"\bAnalysis\x121\n" +
 	"\x06losses\x18\x01 \x03(\v2\x19.federator.whatif.v1.LossR\x06losses\x12\x1a\n" +
 	"\bservices\x18\x02 \x01(\rR\bservices\x124\n" +

@@ -12,9 +12,11 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/cpuwait"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // AcknowledgedOptions say what to write, and how fast. Zero numbers mean the
@@ -107,11 +109,11 @@ const (
 func (c *Acknowledged) write(ctx context.Context, l *line, kind, key string) {
 	id := kind + " " + key
 	n := c.book.attempt(id, l.target.Region)
-	err := l.call(ctx, c.opt.Timeout, func(ctx context.Context, agent pb.OperatorClient) error {
+	err := l.call(ctx, c.opt.Timeout, func(ctx context.Context, _ pb.OperatorClient) error {
 		if kind == kindPolicy {
-			return writeRegister(ctx, agent, key, n)
+			return writeRegister(ctx, l.objects(), key, n)
 		}
-		_, err := agent.ApplyServices(ctx, &pb.ApplyServicesRequest{Document: []byte(keptService(key, n))})
+		_, err := l.objects().Apply(ctx, requests.Services(keptService(key, n)))
 		return err
 	})
 	if err == nil {
@@ -235,7 +237,7 @@ func (c *Acknowledged) audit(ctx context.Context, l *line) []Violation {
 	kept := c.book.copy()
 	var have map[string]string
 	err := l.call(ctx, auditWithin, func(ctx context.Context, agent pb.OperatorClient) (err error) {
-		have, err = c.held(ctx, agent, kept)
+		have, err = c.held(ctx, agent, l.objects(), kept)
 		return err
 	})
 	if err != nil {
@@ -246,13 +248,15 @@ func (c *Acknowledged) audit(ctx context.Context, l *line) []Violation {
 
 // held reads what a replica holds of what the book lists, by the book's ids:
 // numbers of policies and services, states of tokens.
-func (c *Acknowledged) held(ctx context.Context, agent pb.OperatorClient, kept map[string]entry) (map[string]string, error) {
+func (c *Acknowledged) held(
+	ctx context.Context, agent pb.OperatorClient, objects kindspb.ObjectsClient, kept map[string]entry,
+) (map[string]string, error) {
 	have := map[string]string{}
-	policies, err := agent.ListPolicies(ctx, &pb.ListPoliciesRequest{})
+	policies, err := requests.ListPolicies(ctx, objects)
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range policies.GetPolicies() {
+	for _, p := range policies {
 		var spec catalog.Policy
 		id := kindPolicy + " " + p.GetName()
 		if json.Unmarshal(p.GetSpec(), &spec) == nil && spec.Ramp != nil {

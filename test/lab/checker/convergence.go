@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // Convergence checks that after a fault has healed all replicas come to see what
@@ -61,7 +63,7 @@ func look(ctx context.Context, all lines, truth Truth) []Violation {
 	errs := all.each(func(i int, l *line) error {
 		names[i] = l.target.String()
 		return l.call(ctx, 10*time.Second, func(ctx context.Context, agent pb.OperatorClient) (err error) {
-			views[i], err = viewOf(ctx, agent)
+			views[i], err = viewOf(ctx, agent, l.objects())
 			return err
 		})
 	})
@@ -78,7 +80,7 @@ func look(ctx context.Context, all lines, truth Truth) []Violation {
 }
 
 // viewOf asks a replica for all it sees.
-func viewOf(ctx context.Context, agent pb.OperatorClient) (View, error) {
+func viewOf(ctx context.Context, agent pb.OperatorClient, objects kindspb.ObjectsClient) (View, error) {
 	out := View{}
 	services, err := agent.Services(ctx, &pb.ServicesRequest{})
 	if err != nil {
@@ -97,12 +99,12 @@ func viewOf(ctx context.Context, agent pb.OperatorClient) (View, error) {
 			out[endpointKey(s.GetName(), e.GetRegion(), e.GetAddress())] = health
 		}
 	}
-	policies, err := agent.ListPolicies(ctx, &pb.ListPoliciesRequest{})
+	policies, err := requests.ListPolicies(ctx, objects)
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range policies.GetPolicies() {
-		m := p.GetMeta()
+	for _, p := range policies {
+		m := p.GetRevision()
 		out[policyKey(p.GetName())] = fmt.Sprintf("%s%s%d %d %s", p.GetSpec(), versionMark, m.GetGeneration(), m.GetWritten().AsTime().UnixNano(), m.GetRegion())
 	}
 	return out, nil

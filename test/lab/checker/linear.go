@@ -18,8 +18,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/requests"
 )
 
 // LinearizabilityOptions say what to write and read, and how fast. Zero numbers
@@ -124,11 +126,11 @@ func (c *Linearizability) do(ctx context.Context, l *line, o *operation) bool {
 		o.value = c.values.Add(1)
 	}
 	o.call = time.Since(c.history.began)
-	err := l.call(ctx, c.opt.Timeout, func(ctx context.Context, agent pb.OperatorClient) (err error) {
+	err := l.call(ctx, c.opt.Timeout, func(ctx context.Context, _ pb.OperatorClient) (err error) {
 		if o.write {
-			return writeRegister(ctx, agent, o.key, o.value)
+			return writeRegister(ctx, l.objects(), o.key, o.value)
 		}
-		o.value, err = readRegister(ctx, agent, o.key, !c.opt.Plain)
+		o.value, err = readRegister(ctx, l.objects(), o.key, !c.opt.Plain)
 		return err
 	})
 	o.end = time.Since(c.history.began)
@@ -150,11 +152,11 @@ func DeleteRegisters(ctx context.Context, t Target) error {
 		return err
 	}
 	defer l.close()
-	return l.call(ctx, auditWithin, func(ctx context.Context, agent pb.OperatorClient) error {
-		list, err := agent.ListPolicies(ctx, &pb.ListPoliciesRequest{})
-		for _, p := range list.GetPolicies() {
+	return l.call(ctx, auditWithin, func(ctx context.Context, _ pb.OperatorClient) error {
+		list, err := requests.ListPolicies(ctx, l.objects())
+		for _, p := range list {
 			if err == nil && strings.HasPrefix(p.GetName(), registerPrefix) {
-				_, err = agent.DeletePolicy(ctx, &pb.DeletePolicyRequest{Name: p.GetName()})
+				_, err = l.objects().Delete(ctx, requests.Policy(p.GetName(), ""))
 			}
 		}
 		return err
@@ -162,26 +164,26 @@ func DeleteRegisters(ctx context.Context, t Target) error {
 }
 
 // writeRegister writes a value as the ramp of a policy, in microseconds.
-func writeRegister(ctx context.Context, agent pb.OperatorClient, key string, value uint64) error {
+func writeRegister(ctx context.Context, agent kindspb.ObjectsClient, key string, value uint64) error {
 	ramp := catalog.Duration(time.Duration(value) * time.Microsecond)
 	spec, err := json.Marshal(catalog.Policy{Ramp: &ramp})
 	if err != nil {
 		return err
 	}
-	_, err = agent.ApplyPolicy(ctx, &pb.ApplyPolicyRequest{Name: key, Spec: spec})
+	_, err = agent.Apply(ctx, requests.Policy(key, string(spec)))
 	return err
 }
 
 // readRegister reads the value of a policy; 0 if there is none.
-func readRegister(ctx context.Context, agent pb.OperatorClient, key string, consistent bool) (uint64, error) {
-	found, err := agent.GetPolicy(ctx, readRequest(key, consistent))
+func readRegister(ctx context.Context, agent kindspb.ObjectsClient, key string, consistent bool) (uint64, error) {
+	spec, err := requests.GetPolicy(ctx, agent, key, consistent)
 	if status.Code(err) == codes.NotFound {
 		return 0, nil
 	}
 	if err != nil {
 		return 0, err
 	}
-	return registerValue(found.GetSpec())
+	return registerValue(spec)
 }
 
 func registerValue(spec []byte) (uint64, error) {
@@ -190,11 +192,6 @@ func registerValue(spec []byte) (uint64, error) {
 		return 0, fmt.Errorf("expected a policy with a ramp, found %.200s, %v", spec, err)
 	}
 	return uint64(time.Duration(*p.Ramp) / time.Microsecond), nil
-}
-
-// readRequest is the one place where reads are made.
-func readRequest(key string, consistent bool) *pb.GetPolicyRequest {
-	return &pb.GetPolicyRequest{Name: key, Consistent: consistent}
 }
 
 // Report implements [Checker]; it checks the history.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 )
 
@@ -69,6 +70,9 @@ func newLine(t Target) (*line, error) {
 	}
 	return &line{t, conn}, nil
 }
+
+// objects is for use inside of call.
+func (l *line) objects() kindspb.ObjectsClient { return kindspb.NewObjectsClient(l.conn) }
 
 func (l *line) close() { _ = l.conn.Close() } // it was for asking only
 

@@ -13,7 +13,7 @@ type Truth struct {
 	// Services are all endpoints: service, region, address, and then its health in
 	// the words of federator endpoints ("healthy", "unhealthy").
 	Services map[string]map[string]map[string]string
-	// Policies are the JSON of each policy as federator policy get prints it.
+	// Policies are the JSON of each policy as the replicas store it.
 	Policies map[string]string
 }
 

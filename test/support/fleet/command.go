@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -146,13 +147,19 @@ func unmarshal(text string, answer proto.Message) error {
 // Call asks the replica the same as the command line does, without starting a
 // process for it: for what is asked many times.
 func (r *Replica) Call(ask func(context.Context, pb.OperatorClient) error) error {
+	return r.withConn(func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		return ask(ctx, pb.NewOperatorClient(conn))
+	})
+}
+
+func (r *Replica) withConn(ask func(context.Context, grpc.ClientConnInterface) error) error {
 	conn, err := dial(r.Sock)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	return errors.Join(ask(ctx, pb.NewOperatorClient(conn)), conn.Close())
+	return errors.Join(ask(ctx, conn), conn.Close())
 }
 
 // Status is what federator status says.

@@ -24,19 +24,22 @@ func (a *app) regionCmd() *cobra.Command {
 func (a *app) regionListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the regions and their reachability", Args: usage.Args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
-				status, err := agent.Status(ctx, &pb.StatusRequest{})
-				if err != nil {
-					return err
-				}
-				return a.printRegions(status)
-			})
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return ListRegions(cmd.Context(), a.App) },
 	}
 }
 
-func (a *app) printRegions(status *pb.StatusResponse) (err error) {
+// ListRegions prints the regions and their reachability.
+func ListRegions(ctx context.Context, a *cli.App) error {
+	return a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
+		status, err := agent.Status(ctx, &pb.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		return printRegions(a, status)
+	})
+}
+
+func printRegions(a *cli.App, status *pb.StatusResponse) (err error) {
 	if !a.MachineReadable() {
 		return a.Print(status, func(p *output.Printer) { showRegions(p, status.GetRegions()) })
 	}

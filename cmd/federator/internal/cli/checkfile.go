@@ -91,15 +91,3 @@ func errorsOf(err error) (out []problem) {
 	}
 	return out
 }
-
-// Documents returns a validator for multi-document YAML. plural names the kind, as in "policies".
-func Documents[T any](parse func([]byte) ([]yamlfile.Named[T], error), plural string) validator {
-	return func(path string, data []byte) (string, []string, error) {
-		found, err := parse(data)
-		contents := fmt.Sprintf("%d %s", len(found), plural)
-		if err != nil {
-			return contents, nil, err
-		}
-		return contents, warningsOf(path, data), nil
-	}
-}

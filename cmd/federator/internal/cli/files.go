@@ -25,12 +25,6 @@ const (
 // ErrTooBig means that a file exceeds its size limit.
 var ErrTooBig = errors.New("the file is too big")
 
-// IsFile reports whether an argument names an existing file or standard input.
-func IsFile(arg string) bool {
-	info, err := os.Stat(arg)
-	return arg == StandardStream || (err == nil && info.Mode().IsRegular())
-}
-
 // Open opens a file for reading, or standard input for "-". A command can open standard input
 // only once, because a second reader would find it empty.
 func (a *App) Open(path string) (io.ReadCloser, error) {

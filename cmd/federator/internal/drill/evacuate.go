@@ -128,8 +128,6 @@ func scopeMessage(s catalog.Scope) *evacuationpb.Scope {
 	return out
 }
 
-func isWholeRegion(s catalog.Scope) bool { return s == catalog.Scope{Region: s.Region} }
-
 func (f *evacuateFlags) request(scope catalog.Scope) *evacuationpb.StartRequest {
 	return &evacuationpb.StartRequest{
 		Scope:    scopeMessage(scope),
@@ -156,8 +154,7 @@ func (a *app) confirmWeakening(ctx context.Context, scope catalog.Scope, f *evac
 	err := a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		found, err := evacuationpb.NewEvacuationsClient(conn).FindWeakened(ctx, request)
 		other = found.GetEvacuation()
-		// Releases up to 0.6 do not have the method. A caller without the permission gets the error of the command itself.
-		if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
+		if status.Code(err) == codes.PermissionDenied { // the caller gets the error of the command itself
 			return nil
 		}
 		return err
@@ -188,14 +185,7 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 		plan, _, _ = planEvacuation(planCtx, client, request) // a missing plan must not block an evacuation
 		cancel()
 	}
-	var started *pb.EvacuationInfo
-	var err error
-	if isWholeRegion(scope) && f.percent == 100 && f.ramp == 0 && f.returnTime == 0 { // agents of every release support this form
-		whole := &pb.EvacuateRequest{Region: scope.Region, Duration: request.Duration, Reason: f.reason, Force: f.force}
-		started, err = pb.NewOperatorClient(conn).Evacuate(ctx, whole)
-	} else {
-		started, err = client.Start(ctx, request)
-	}
+	started, err := client.Start(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -277,13 +267,6 @@ func printEvacuationPlan(p *output.Printer, plan *drill.Plan) {
 
 func (a *app) stopEvacuation(ctx context.Context, conn grpc.ClientConnInterface, scope catalog.Scope, returnTime time.Duration) error {
 	done := output.Line("%s is no longer evacuated", scope)
-	if isWholeRegion(scope) && returnTime == 0 { // agents of every release support this form
-		r, err := pb.NewOperatorClient(conn).StopEvacuation(ctx, &pb.StopEvacuationRequest{Region: scope.Region})
-		if err != nil {
-			return err
-		}
-		return a.Print(r, done)
-	}
 	request := &evacuationpb.StopRequest{Scope: scopeMessage(scope), Return: durationpb.New(returnTime)}
 	r, err := evacuationpb.NewEvacuationsClient(conn).Stop(ctx, request)
 	if err != nil {
@@ -297,13 +280,6 @@ func (a *app) stopEvacuation(ctx context.Context, conn grpc.ClientConnInterface,
 
 func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface) error {
 	r, err := evacuationpb.NewEvacuationsClient(conn).List(ctx, &evacuationpb.ListRequest{})
-	if status.Code(err) == codes.Unimplemented { // release 0.5 or older
-		older, err := pb.NewOperatorClient(conn).ListEvacuations(ctx, &pb.ListEvacuationsRequest{})
-		if err != nil {
-			return err
-		}
-		return a.Print(older, func(p *output.Printer) { ShowEvacuations(p, older.GetEvacuations()) })
-	}
 	if err != nil {
 		return err
 	}

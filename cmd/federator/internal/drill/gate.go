@@ -19,20 +19,10 @@ func (a *app) drillGateCmd() *cobra.Command {
 	cmd := usage.Parent("gate", "Manage gates, which block drills until an operator opens them")
 	cmd.Long = `A gate lets the owners of a service approve drills. If a policy lists a gate under
 safety.gates, drills of that service run only while the gate is open. Only the gate's
-operators can open it, and they must connect with their operator certificate.`
-	cmd.AddCommand(a.gateCreateCmd(), a.gateOpenCmd(), a.gateCloseCmd(), a.gateListCmd(), a.gateDeleteCmd())
-	return cmd
-}
+operators can open it, and they must connect with their operator certificate.
 
-func (a *app) gateCreateCmd() *cobra.Command {
-	var operators []string
-	cmd := a.Ask("create NAME --operators NAME,...", "Create a closed gate, or replace its operators", cobra.ExactArgs(1),
-		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.CreateGate(ctx, &pb.CreateGateRequest{Name: args[0], Operators: operators})
-			return r, output.Line("gate %s is closed; %s may open it", r.GetName(), strings.Join(r.GetOperators(), ", ")), err
-		})
-	cmd.Flags().StringSliceVar(&operators, "operators", nil, "comma-separated names of the operators who may open the gate")
-	usage.Required(cmd, "operators")
+To create a gate, write a DrillGate and run "federator apply -f FILE".`
+	cmd.AddCommand(a.gateOpenCmd(), a.gateCloseCmd(), a.gateListCmd())
 	return cmd
 }
 
@@ -76,12 +66,4 @@ func gateState(g *pb.GateInfo) string {
 		return "open"
 	}
 	return "closed"
-}
-
-func (a *app) gateDeleteCmd() *cobra.Command {
-	return a.Ask("delete NAME", "Delete a gate; policies that still require it block all drills of their services", cobra.ExactArgs(1),
-		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.DeleteGate(ctx, &pb.DeleteGateRequest{Name: args[0]})
-			return r, output.Line("gate %s is deleted", args[0]), err
-		})
 }

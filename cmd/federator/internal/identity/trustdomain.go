@@ -19,16 +19,13 @@ import (
 
 func (a *app) trustDomainCmd() *cobra.Command {
 	cmd := usage.Parent("trust-domain", "Federate with other SPIFFE trust domains")
+	cmd.Long = `Federate with other SPIFFE trust domains. To stop trusting one, run
+"federator delete trustdomain NAME".`
 	cmd.AddCommand(a.trustDomainAddCmd(), a.trustDomainBundleCmd(),
 		a.Ask("list", "List the foreign trust domains", cobra.NoArgs,
 			func(ctx context.Context, agent pb.OperatorClient, _ []string) (proto.Message, output.Show, error) {
 				r, err := agent.ListTrustDomains(ctx, &pb.ListTrustDomainsRequest{})
 				return r, func(p *output.Printer) { trustDomainTable(p, r.GetTrustDomains()...) }, err
-			}),
-		a.Ask("delete NAME", "Stop trusting a foreign trust domain", cobra.ExactArgs(1),
-			func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-				r, err := agent.DeleteTrustDomain(ctx, &pb.DeleteTrustDomainRequest{Name: domainName(args[0])})
-				return r, output.Line("%s is no longer trusted; existing connections stay open", args[0]), err
 			}))
 	return cmd
 }

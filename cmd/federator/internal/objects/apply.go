@@ -11,12 +11,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/kinds"
 )
 
 func (c commands) applyCmd() *cobra.Command {
 	var files fileFlags
+	var prune pruneFlags
 	request := &kindspb.ChangeRequest{}
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
@@ -28,8 +30,13 @@ A dry run of an mTLS, access or egress policy lists the recent calls of all regi
 refuse. A policy for a namespace or the federation that would refuse any requires --force. For
 policies that you apply with kubectl, add --kubernetes to the dry run.
 
+With --prune, the same change deletes the stored objects of the named kinds that are not in the
+files. For kinds with a namespace, also pass -n or -A. Static services are deleted only in the
+cluster of --cluster. Objects from Kubernetes or from an agent's services file are never deleted.
+
 ` + c.kindsHelp(),
 		Example: `  federator apply --dry-run -f config/
+  federator apply -f shop/ -n shop --prune httproutes,policies --dry-run
   helm template shop ./chart | federator apply -n shop --skip-other-kinds -f -
   federator apply -f - <<END
   apiVersion: federator.dev/v1alpha1
@@ -38,26 +45,29 @@ policies that you apply with kubectl, add --kubernetes to the dry run.
   spec: {regionOrder: [us-west, eu-central]}
   END`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			method, err := c.applyMethod(prune, files, request)
+			if err != nil {
+				return err
+			}
 			objects, err := c.loadValid(files, args)
 			if err != nil {
 				return err
 			}
-			if len(request.GetClusters()) > 0 {
-				return c.change(cmd.Context(), kindspb.ObjectsClient.ApplyInClusters, request, objects)
-			}
-			return c.change(cmd.Context(), kindspb.ObjectsClient.Apply, request, objects)
+			return c.change(cmd.Context(), method, request, objects)
 		},
 	}
 	files.register(cmd)
+	prune.register(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks, show a diff and the calls that would be refused, but change nothing")
 	flags.BoolVar(&request.Force, "force", false, "override safety checks, such as those for policies that refuse calls or remove exports")
 	flags.StringSliceVar(&request.Clusters, "kubernetes", nil, "with --dry-run, preview kubectl apply in these `clusters`, or in all")
 	flags.BoolVar(&request.Loosen, "loosen", false, "allow an mTLS policy to drop a port, a redirect or the list of callers")
+	usage.Exclusive(cmd, "prune", "kubernetes")
 	return cmd
 }
 
-// changeMethod is Apply or Delete of the Objects service.
+// changeMethod is a method of the Objects service that changes objects.
 type changeMethod func(kindspb.ObjectsClient, context.Context, *kindspb.ChangeRequest, ...grpc.CallOption) (*kindspb.ChangeResponse, error)
 
 // change sends objects to the agent and prints what happened to each.

@@ -18,6 +18,7 @@ var ErrDiffers = errors.New("")
 
 func (c commands) diffCmd() *cobra.Command {
 	var files fileFlags
+	var prune pruneFlags
 	request := &kindspb.ChangeRequest{DryRun: true}
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE",
@@ -30,11 +31,15 @@ after an error.`,
 		Example:     "  federator diff -R -f config/",
 		Annotations: map[string]string{usage.Compares: "yes"},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			method, err := c.applyMethod(prune, files, request)
+			if err != nil {
+				return err
+			}
 			objects, err := c.loadValid(files, args)
 			if err != nil {
 				return err
 			}
-			response, err := c.send(cmd.Context(), kindspb.ObjectsClient.Apply, request, objects)
+			response, err := c.send(cmd.Context(), method, request, objects)
 			if err != nil {
 				return err
 			}
@@ -42,6 +47,7 @@ after an error.`,
 		},
 	}
 	files.register(cmd)
+	prune.register(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&request.Force, "force", false, "compare even if apply would require --force")
 	flags.BoolVar(&request.Loosen, "loosen", false, "compare even if apply would require --loosen")

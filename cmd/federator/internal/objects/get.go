@@ -39,7 +39,8 @@ only with --from-clusters.
 With -o name, print only KIND/NAME of each object, as "federator delete" accepts it.
 
 "get services", "get endpoints SERVICE" and "get regions" are the same as "federator services",
-"federator endpoints" and "federator region list".
+"federator endpoints" and "federator region list". "get service NAMESPACE/NAME" shows the ports,
+DNS names, policy and clusters of one service.
 
 ` + c.kindsHelp(),
 		Example:     "  federator get policies\n  federator get policy shop/checkout -o yaml\n  federator get all -o yaml > objects.yaml",

@@ -19,14 +19,8 @@ import (
 )
 
 func (c commands) maintenanceCmd() *cobra.Command {
-	list := &cobra.Command{
-		Use: "list", Short: "List what is in maintenance", Args: usage.Args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.getCmd().RunE(cmd, []string{maintenancerun.KindName})
-		},
-	}
 	cmd := usage.Parent("maintenance", "Take endpoints or machines out of service, and return them")
-	cmd.AddCommand(c.startMaintenanceCmd(), c.stopMaintenanceCmd(), list)
+	cmd.AddCommand(c.startMaintenanceCmd(), c.stopMaintenanceCmd())
 	return cmd
 }
 
@@ -56,7 +50,6 @@ duration, repeat the command.`,
 				if duration < time.Second {
 					return usage.Errorf("--for %s: expected at least 1s", duration)
 				}
-				spec.Until = time.Now().Add(duration).Round(time.Second).UTC() // for replicas that ignore EndsAfter
 				request.EndsAfter = durationpb.New(duration)
 			}
 			if err := maintenance.ValidateReason(spec.Reason); err != nil {

@@ -1,4 +1,4 @@
-// Package service implements the commands that publish and look up services, set routing policies and configure xDS clients.
+// Package service implements the commands that look up services and their traffic, and configure xDS clients.
 package service
 
 import (
@@ -21,7 +21,6 @@ func Commands(shared *cli.App) []*cobra.Command {
 		a.tapCmd(),
 		a.xdsCmd(),
 		a.meshCmd(),
-		a.policyCmd(),
 		a.exportRuleCmd(),
 	}
 }

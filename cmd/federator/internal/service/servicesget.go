@@ -6,21 +6,22 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
-
+	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/internal/api/pb"
 )
 
-func (a *app) servicesGetCmd() *cobra.Command {
-	return a.Ask("get NAMESPACE/NAME", "Show one service: its ports, DNS names, policy and clusters", cobra.ExactArgs(1),
-		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			s, err := findService(ctx, agent, args[0])
-			return s, func(p *output.Printer) { showService(p, s) }, err
-		})
+// Show prints the ports, DNS names, policy and clusters of the service NAMESPACE/NAME.
+func Show(ctx context.Context, a *cli.App, name string) error {
+	return a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
+		s, err := findService(ctx, agent, name)
+		if err != nil {
+			return err
+		}
+		return a.Print(s, func(p *output.Printer) { showService(p, s) })
+	})
 }
 
 func findService(ctx context.Context, agent pb.OperatorClient, name string) (found *pb.ServiceSummary, err error) {

@@ -13,18 +13,6 @@ import (
 	ownkinds "github.com/federator/federator/replica/v1alpha1"
 )
 
-func TestOnlyTheReferenceShowsTheOlderFormatOfPolicies(t *testing.T) {
-	older := regexp.MustCompile(`kind: Policy\b|federator policy apply`)
-	for _, path := range pages(t) {
-		if path == "objects.md" || path == "commands.md" || path == "../CHANGELOG.md" {
-			continue
-		}
-		if found := older.FindString(page(t, path)); found != "" {
-			t.Errorf("%s has %q: show a ResolutionPolicy and federator apply -f instead", path, found)
-		}
-	}
-}
-
 // An object is in a YAML block, or in a here-document of a shell block.
 var objectExample = regexp.MustCompile("(?s)\n(?:```yaml|[^\n]*<<END[^\n]*)\n(.*?)\n(?:```|END)")
 
