@@ -33,10 +33,6 @@ func TestRemedyForAnotherRegionDoesNotGetTheCheckedContext(t *testing.T) {
 		},
 		// This is the wording of release 0.2.
 		{
-			action: "Only to go on without it: federator ca rotate root --without asia, in region us-west",
-			want:   "Only to go on without it: federator ca rotate --context CONTEXT-IN-US-WEST root --without asia, in region us-west",
-		},
-		{
 			action: "it fails in region asia; look at it: federator endpoints shop/pay --region asia",
 			want:   "it fails in region asia; look at it: federator endpoints --context eu shop/pay --region asia",
 		},

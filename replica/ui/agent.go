@@ -77,7 +77,7 @@ func (a *agent) close() {
 
 // failure is an error as the page gets it.
 type failure struct {
-	// Code is "lost", "too-old", "denied" or "failed".
+	// Code is "lost", "denied" or "failed".
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
@@ -88,8 +88,6 @@ func failureOf(err error) *failure {
 	switch code := s.Code(); {
 	case code == codes.Unavailable || code == codes.Canceled || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded):
 		return &failure{"lost", message}
-	case code == codes.Unimplemented:
-		return &failure{"too-old", "The agent runs a version of federator that cannot serve this view. Upgrade it, or connect to a replica that has been upgraded."}
 	case code == codes.PermissionDenied || code == codes.Unauthenticated:
 		return &failure{"denied", message}
 	}

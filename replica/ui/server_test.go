@@ -210,12 +210,6 @@ func TestALostAgentIsReportedAndDialedAgain(t *testing.T) {
 	}
 }
 
-func TestAnAgentWithoutTheStreamsIsCalledTooOld(t *testing.T) {
-	if s := start(t, false).watch(`{"overview":{}}`)(); s.Error == nil || s.Error.Code != "too-old" {
-		t.Errorf("state %+v, want the error too-old", s)
-	}
-}
-
 func TestThePageParsesNoTextAsMarkupAndLoadsNothingFromOutside(t *testing.T) {
 	forbidden := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|srcdoc|document\.write|\beval\(|https?://`)
 	err := fs.WalkDir(static, "static", func(path string, entry fs.DirEntry, err error) error {

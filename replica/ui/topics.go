@@ -47,11 +47,9 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 	case "health":
 		return streamed(a, livepb.Live_WatchHealth_FullMethodName, &livepb.HealthRequest{}, &livepb.HealthList{}, parameters, 0)
 	case "problems":
-		current, err := streamed(a, livepb.Live_WatchProblems_FullMethodName, &livepb.ProblemsRequest{}, &livepb.Problems{}, parameters, 0)
-		return orOlder(current, olderProblems(a)), err
+		return streamed(a, livepb.Live_WatchProblems_FullMethodName, &livepb.ProblemsRequest{}, &livepb.Problems{}, parameters, 0)
 	case "audit":
-		current, err := streamed(a, livepb.Live_WatchAudit_FullMethodName, &livepb.AuditRequest{}, &livepb.Audit{}, parameters, 0)
-		return orOlder(current, olderAudit(a)), err
+		return streamed(a, livepb.Live_WatchAudit_FullMethodName, &livepb.AuditRequest{}, &livepb.Audit{}, parameters, 0)
 	case "ingress":
 		return streamed(a, livepb.Live_WatchIngress_FullMethodName, &livepb.IngressRequest{}, &livepb.Ingress{}, parameters, 0)
 	case "coverage":
@@ -91,9 +89,6 @@ func topPause(parameters []byte) time.Duration {
 
 // encode returns the JSON that the browser gets.
 func encode(m proto.Message) ([]byte, error) {
-	if service, ok := m.(*livepb.Service); ok {
-		withoutValues(service)
-	}
 	options := protojson.MarshalOptions{EmitDefaultValues: true}
 	data, err := options.Marshal(m)
 	if err != nil || !plainerror.MayHave(string(data)) {

@@ -68,8 +68,8 @@ func TestThePageOfOneAgent(t *testing.T) {
 	b.sees("This data may be incomplete or out of date")
 	b.lacks(".good")
 
-	t.Log("an agent that reports no health")
-	b.checkAnOlderAgentIsNeverGreen()
+	t.Log("health that is missing")
+	b.checkMissingHealthIsNeverGreen()
 
 	t.Log("a read-only page plans a drill, but cannot start it")
 	b.visit("/operations?plan=drill")
@@ -203,8 +203,8 @@ func (b *tab) checkUnusualGraph() {
 	b.lacks("#injected, #drawn .good")
 }
 
-// checkAnOlderAgentIsNeverGreen removes from the page's streams what an agent without health does not send.
-func (b *tab) checkAnOlderAgentIsNeverGreen() {
+// checkMissingHealthIsNeverGreen removes all health from the page's streams.
+func (b *tab) checkMissingHealthIsNeverGreen() {
 	b.visit("/identity", "CA of solo")
 	b.evaluate(`{
 		const parse = JSON.parse;
@@ -216,7 +216,7 @@ func (b *tab) checkAnOlderAgentIsNeverGreen() {
 		''
 	}`)
 	b.click("nav a[href='/']")
-	b.sees("This replica is too old to report health", "The health of the federation is unknown")
+	b.sees("The health of the federation is unknown")
 	b.lacks(".good")
 	b.click("nav a[href='/services']")
 	b.has("td .status.unknown")

@@ -26,7 +26,6 @@ const (
 
 // Health is the state of the federation or of one of its parts. The replica computes it once for all
 // views, "federator status" and "federator check". A view shows it, and derives no level of its own.
-// Older replicas send none, which means unknown.
 type Health struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// From best to worst: "healthy", "unknown", "degraded" or "unhealthy". Only the first is green.
@@ -1419,12 +1418,10 @@ func (x *Backend) GetProblem() string {
 
 // Setting is a policy, or one section of a traffic policy, that applies to a service.
 type Setting struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Source string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	// The same as fields, for the pages of older releases.
-	Json          string   `protobuf:"bytes,3,opt,name=json,proto3" json:"json,omitempty"`
-	Fields        []*Field `protobuf:"bytes,4,rep,name=fields,proto3" json:"fields,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	Fields        []*Field               `protobuf:"bytes,4,rep,name=fields,proto3" json:"fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1469,13 +1466,6 @@ func (x *Setting) GetName() string {
 func (x *Setting) GetSource() string {
 	if x != nil {
 		return x.Source
-	}
-	return ""
-}
-
-func (x *Setting) GetJson() string {
-	if x != nil {
-		return x.Json
 	}
 	return ""
 }
@@ -3952,12 +3942,11 @@ const file_federator_live_v1_live_proto_rawDesc = "" +
 	"\aBackend\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\rR\x06weight\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem\"{\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"m\n" +
 	"\aSetting\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +
-	"\x04json\x18\x03 \x01(\tR\x04json\x120\n" +
-	"\x06fields\x18\x04 \x03(\v2\x18.federator.live.v1.FieldR\x06fields\"1\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x120\n" +
+	"\x06fields\x18\x04 \x03(\v2\x18.federator.live.v1.FieldR\x06fieldsJ\x04\b\x03\x10\x04\"1\n" +
 	"\x05Field\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"7\n" +

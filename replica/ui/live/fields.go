@@ -17,7 +17,7 @@ func setting(name, source string, data []byte) *livepb.Setting {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
 	_ = decoder.Decode(&value) // the caller has encoded it
-	return &livepb.Setting{Name: name, Source: source, Json: string(data), Fields: fields("", value)}
+	return &livepb.Setting{Name: name, Source: source, Fields: fields("", value)}
 }
 
 func fields(path string, value any) (all []*livepb.Field) {

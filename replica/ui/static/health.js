@@ -18,7 +18,7 @@ const reaches = {
 };
 const REGION_COLOURS = 6;
 
-// stateOf returns a tone and a word. Health that is missing, as from an older agent, is unknown. So is good news from a
+// stateOf returns a tone and a word. Health that is missing is unknown. So is good news from a
 // replica that says that it is out of date.
 export function stateOf(page, health) {
   if (health?.level === 'healthy' && page.overview.stale) return levels.unknown;

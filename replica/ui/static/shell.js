@@ -23,7 +23,7 @@ const sections = [
 
 const problemTitles = {
   lost: 'The agent does not answer', stopped: 'The connection is lost', token: 'This page needs its token',
-  'too-old': 'The agent is too old', denied: 'The agent denies access',
+  denied: 'The agent denies access',
 };
 
 const theme = () => localStorage.getItem('theme') ?? 'auto';
@@ -94,10 +94,6 @@ export function replicaCaveat(overview) {
   if (overview?.status.isolated) {
     const text = `The fault is probably near ${name}. Other regions are shown as it last knew them.`;
     return {tone: 'warn', title: 'This replica reaches no other region', text};
-  }
-  if (overview && !overview.health) {
-    const text = `Upgrade ${name}, or connect to a replica that has been upgraded.`;
-    return {tone: 'unknown', title: 'This replica is too old to report health', text};
   }
   return null;
 }

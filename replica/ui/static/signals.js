@@ -67,16 +67,12 @@ function latencyTile({percentiles: p, latencySeconds}) {
   return tile(latencySeconds ? 'Mean latency' : 'Latency', latency(latencySeconds), 'percentiles need an Envoy');
 }
 
-// totalOf adds the rows up if the agent is too old to do it.
-export function totalOf(top) {
-  if (top?.total) return top.total;
-  const add = name => (top?.rows ?? []).reduce((n, row) => n + row[name], 0);
-  return {requestsPerSecond: add('requestsPerSecond'), errorsPerSecond: add('errorsPerSecond')};
-}
+// totalOf returns the sum of all rows, which is zero until they have arrived.
+export const totalOf = top => top?.total ?? {requestsPerSecond: 0, errorsPerSecond: 0};
 
 const isIncomplete = top => top?.gaps.length > 0 || top?.dropped.length > 0;
 
-// period says how far back the figures of the replica's own region really reach. An older agent does not tell.
+// period says how far back the figures of the replica's own region really reach.
 export const period = top => top?.periods?.length ? `the last ${span(seconds(top.periods[0].covered))}` : 'the last few seconds';
 
 // otherPeriods names the regions whose figures do not cover the period that was asked for.

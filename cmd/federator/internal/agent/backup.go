@@ -97,7 +97,7 @@ func (a *app) warnOfMissingKeys(beginning []byte) {
 		return
 	}
 	a.Progress("warning: this backup holds no keys, and cannot be restored on a new machine: " +
-		cmp.Or(header.WhyNoKeys, "the agent runs release 0.5 or earlier") + "\n" +
+		header.WhyNoKeys + "\n" +
 		"take another on a voter with --recipient; to print the recovery key's recipient: federator ca recipient --key-file RECOVERY-KEY")
 }
 

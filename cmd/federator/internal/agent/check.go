@@ -249,7 +249,7 @@ func showHealth(p *output.Printer, found *pb.CheckResponse) (noProblemsText stri
 	if found.GetHealth() == "unknown" {
 		return "no problems"
 	}
-	// Bad health without a problem means that an endpoint failed after the checks ran, or that the agent is an older release.
+	// Bad health without a problem means that an endpoint failed after the checks ran.
 	return "to see which endpoints fail, run: federator endpoints NAMESPACE/NAME"
 }
 

@@ -39,8 +39,8 @@ func AddContext(root *cobra.Command, context, installNamespace string, p *pb.Pro
 var (
 	// clauses splits a remedy (a problem's Action) after each semicolon and sentence.
 	clauses = regexp.MustCompile(`(?s).+?(?:[;.] |$)`)
-	// otherRegion matches "in region NAME: federator ..." and its variants. Release 0.2 wrote "federator ..., in region NAME".
-	otherRegion = regexp.MustCompile(`\bin (?:(?:the authority )?region ([a-z0-9-]+)|another region): federator |federator .*, in region ([a-z0-9-]+)(?:; )?$`)
+	// otherRegion matches "in region NAME: federator ..." and its variants.
+	otherRegion = regexp.MustCompile(`\bin (?:(?:the authority )?region ([a-z0-9-]+)|another region): federator `)
 )
 
 // contextFor returns the context for the commands in a clause of a remedy: that of the cluster
@@ -50,8 +50,8 @@ func contextFor(clause, checked string) string {
 	if m == nil {
 		return checked
 	}
-	// m[1] is the region in the current wording, and m[2] in that of release 0.2. Both are empty for "in another region".
-	return "CONTEXT-IN-" + strings.ToUpper(cmp.Or(m[1], m[2], "another-region"))
+	// m[1] is the region. It is empty for "in another region".
+	return "CONTEXT-IN-" + strings.ToUpper(cmp.Or(m[1], "another-region"))
 }
 
 // insertFlags adds flags to each federator command in text that accepts --context and has either

@@ -28,11 +28,9 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 	p.Line("replica\t%s of %s, cluster %s, up %s", self.GetName(), self.GetRegion(), self.GetCluster(), output.Rounded(s.GetUptime()))
 	p.Line("trust domain\t%s, zone %s", s.GetTrustDomain(), s.GetZone())
 	p.Line("version\t%s (protocol %d)", s.GetBuild().GetVersion(), s.GetBuild().GetProtocol())
-	if s.GetHealth() != "" { // older agents do not report it
-		p.Line("health\t%s", s.GetHealth())
-		for _, reason := range s.GetHealthReasons() {
-			p.Line("\t%s", shortenError(reason))
-		}
+	p.Line("health\t%s", s.GetHealth())
+	for _, reason := range s.GetHealthReasons() {
+		p.Line("\t%s", shortenError(reason))
 	}
 	if s.GetReady() {
 		p.Line("ready\tyes")
@@ -120,7 +118,6 @@ func regionNote(r *pb.RegionStatus) string {
 	}
 	add(r.GetOwn(), "own")
 	add(r.GetAuthority(), "authority")
-	add(r.GetRemoved() && r.GetReach() != "removed", "removed") // agents up to release 0.5 do not show this in REACH
 	add(r.GetHealth() != "" && r.GetHealth() != "healthy", "health "+r.GetHealth())
 	add(r.GetEvacuated(), "evacuated")
 	add(r.GetRelayedBy() != "", "data relayed by another replica of "+r.GetRelayedBy())

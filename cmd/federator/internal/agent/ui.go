@@ -6,8 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/livepb"
@@ -47,15 +45,12 @@ reach the port uses your role, so do not share it.`,
 	return cmd
 }
 
-// checkAgentServesUI reports wrong connection flags and an old agent in the terminal, before the user opens a browser.
+// checkAgentServesUI reports wrong connection flags in the terminal, before the user opens a browser.
 func (a *app) checkAgentServesUI(ctx context.Context) error {
 	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		stream, err := livepb.NewLiveClient(conn).WatchServices(ctx, &livepb.ServicesRequest{Limit: 1})
 		if err == nil {
 			_, err = stream.Recv()
-		}
-		if status.Code(err) == codes.Unimplemented {
-			return fmt.Errorf("the agent on %s is too old to serve the web page; upgrade it, or connect to a replica that has been upgraded (see \"federator members\")", &a.Connection)
 		}
 		return err
 	})

@@ -2,12 +2,9 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/failover/connprobe"
 	"github.com/federator/federator/internal/api/connprobepb"
@@ -23,9 +20,6 @@ func (a *App) ProbeConnections(ctx context.Context, service string, timeout time
 		defer cancel()
 		request := &connprobepb.ProbeRequest{Service: service}
 		found.Report, err = connprobepb.NewConnectionsClient(conn).Probe(ctx, request, grpc.MaxCallRecvMsgSize(maxReport))
-		if status.Code(err) == codes.Unimplemented {
-			return errors.New("the agent runs a release that cannot try connections; upgrade it, or connect to another replica")
-		}
 		return err
 	})
 	return found, err

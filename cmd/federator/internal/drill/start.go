@@ -116,7 +116,7 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 	if f.watchAfter < time.Second || f.watchAfter > catalog.MaxWatchAfter {
 		return nil, fmt.Errorf("--watch-after: expected 1s to 5m, found %s", f.watchAfter)
 	}
-	if f.watchAfter != catalog.DefaultWatchAfter { // replicas of earlier releases do not know the field
+	if f.watchAfter != catalog.DefaultWatchAfter {
 		d.WatchAfter = catalog.Duration(f.watchAfter)
 	}
 	d.ID = f.id
@@ -133,8 +133,7 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 	return json.Marshal(d)
 }
 
-// callBudget returns how much worse calls may get during the drill. It sets only the fields whose flags were passed, because
-// replicas of earlier releases do not know them.
+// callBudget returns how much worse calls may get during the drill. It sets only the fields whose flags were passed.
 func (f *startFlags) callBudget(cmd *cobra.Command) (budget catalog.CallBudget, err error) {
 	budget.RecordOnly = f.calls.RecordOnly
 	if cmd.Flags().Changed("max-error-increase-percent") {

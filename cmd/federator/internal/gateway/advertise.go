@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/ingress"
 )
 
-// advertise sets an ingress Envoy's public addresses from --advertise. IPv4 is first: older replicas publish only the first.
+// advertise sets an ingress Envoy's public addresses from --advertise. IPv4 is first.
 func advertise(node *ingress.Node, flagValue string) error {
 	if flagValue == "" {
 		return nil

@@ -3,7 +3,6 @@ package identity
 import (
 	"context"
 	"crypto"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -15,8 +14,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/identity"
@@ -136,9 +133,7 @@ func callAgent[Req, Resp any](a *app, mu *sync.Mutex, call method[pb.OperatorCli
 		mu.Lock()
 		defer mu.Unlock()
 		err = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) (err error) {
-			if answer, err = call(agent, ctx, request); status.Code(err) == codes.Unimplemented {
-				return fmt.Errorf("%w: the agent runs an older release", errors.ErrUnsupported)
-			}
+			answer, err = call(agent, ctx, request)
 			return err
 		})
 		return answer, err

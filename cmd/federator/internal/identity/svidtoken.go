@@ -62,12 +62,6 @@ func (a *app) svidTokenCreateCmd() *cobra.Command {
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			request.Workload, request.Ttl = args[0], durationpb.New(ttl)
 			r, err := agent.CreateMachineToken(ctx, request)
-			info := r.GetInfo()
-			servicesIgnored := len(request.GetServices()) > 0 && len(info.GetServices()) == 0 // an older agent drops unknown fields
-			if err == nil && (servicesIgnored || request.GetMachines() != info.GetMachines()) {
-				_, _ = agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: info.GetId()}) // best effort: nobody learns its secret
-				return nil, nil, errors.New("the agent runs an older release, in which machines cannot register; upgrade all replicas first")
-			}
 			return r, output.Line("%s", r.GetToken()), err
 		})
 	cmd.Example = `  federator svid token create shop/db > token

@@ -11,13 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/kinds"
-	"github.com/federator/federator/peering/rpc"
 )
 
 // nameFormat is the value of --output that prints only names.
@@ -121,14 +118,6 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 		request := &kindspb.ListRequest{Kind: w.Kind.Name, Name: w.Name, Cluster: w.Cluster, Consistent: consistent, FromClusters: fromClusters}
 		for more := true; more; more = request.GetAfter() != "" {
 			page, err := agent.List(ctx, request)
-			oldAgentLacksKind := len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" // not fatal for "get all"
-			if oldAgentLacksKind && w.Kind.Name == rollout.KindActiveBackend {
-				fmt.Fprintln(c.Err, "warning: the agent is too old to list the results of rollouts; another federation would start them all again")
-				break
-			}
-			if oldAgentLacksKind && w.Kind.Protocol == traffic.IngressProtocol {
-				break // a Gateway kind, of which no object can be written while such an agent runs
-			}
 			if err != nil {
 				return nil, err
 			}

@@ -2,15 +2,12 @@ package objects
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
@@ -80,9 +77,6 @@ func parseRevision(text string) (revision, error) {
 func (c commands) history(ctx context.Context, o kinds.Object, specOf uint64) (versions []*kindspb.Version, err error) {
 	err = c.call(ctx, func(ctx context.Context, agent kindspb.ObjectsClient) error {
 		response, err := agent.History(ctx, &kindspb.HistoryRequest{Kind: o.Kind.Name, Name: o.Name, SpecOf: specOf})
-		if status.Code(err) == codes.Unimplemented {
-			return errors.New("the replica runs release 0.6 or older, which cannot show the history of an object; upgrade it")
-		}
 		versions = response.GetVersions()
 		return err
 	})

@@ -10,8 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
@@ -35,16 +33,9 @@ func (c commands) all() []*cobra.Command {
 	return []*cobra.Command{c.applyCmd(), c.diffCmd(), c.getCmd(), c.historyCmd(), c.deleteCmd(), c.validateCmd()}
 }
 
-var errOldAgent = errors.New(`the agent does not support "apply", "get" and "delete", because it runs release 0.2 or older. ` +
-	"Upgrade the agent. Until then, the commands of that release still work")
-
 func (c commands) call(ctx context.Context, use func(context.Context, kindspb.ObjectsClient) error) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		err := use(ctx, kindspb.NewObjectsClient(conn))
-		if status.Code(err) == codes.Unimplemented {
-			return errOldAgent
-		}
-		return c.Connection.ExplainFileError(err)
+		return c.Connection.ExplainFileError(use(ctx, kindspb.NewObjectsClient(conn)))
 	})
 }
 

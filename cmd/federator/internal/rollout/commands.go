@@ -4,13 +4,10 @@ package rollout
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/cmd/federator/internal/cli"
@@ -39,15 +36,9 @@ ROLLOUT is the ID of a rollout, or NAMESPACE/NAME for the latest one of a servic
 	return []*cobra.Command{cmd}
 }
 
-var errOldAgent = errors.New("the agent does not support rollouts, because it runs release 0.2 or older; upgrade all replicas first")
-
 func (a *app) call(ctx context.Context, use func(context.Context, rolloutpb.RolloutsClient) error) error {
 	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		err := use(ctx, rolloutpb.NewRolloutsClient(conn))
-		if status.Code(err) == codes.Unimplemented {
-			return errOldAgent
-		}
-		return a.Connection.Explain(err)
+		return use(ctx, rolloutpb.NewRolloutsClient(conn))
 	})
 }
 

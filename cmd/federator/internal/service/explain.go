@@ -54,8 +54,7 @@ With --machine, the first argument is the NAMESPACE/ACCOUNT of a program under "
 }
 
 func (a *app) explainCall(ctx context.Context, request *routespb.ExplainCallRequest) error {
-	const tooOld = "the agent's release does not support sidecars; upgrade it"
-	return askRoutes(ctx, a, routespb.RoutesClient.ExplainCall, request, showCall, tooOld)
+	return askRoutes(ctx, a, routespb.RoutesClient.ExplainCall, request, showCall)
 }
 
 func showCall(p *output.Printer, r *routespb.ExplainCallResponse) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -12,8 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
@@ -100,20 +97,16 @@ func addHeadersAndQuery(request *routespb.ExplainRequest, headers, query []strin
 }
 
 func (a *app) explainRequest(ctx context.Context, request *routespb.ExplainRequest) error {
-	const tooOld = "the agent's release does not support routes; upgrade it, or leave out the flags that describe a request"
-	return askRoutes(ctx, a, routespb.RoutesClient.Explain, request, showRequest, tooOld)
+	return askRoutes(ctx, a, routespb.RoutesClient.Explain, request, showRequest)
 }
 
-// askRoutes calls a method of the service Routes, and prints its response. tooOld is the error if the agent lacks the method.
+// askRoutes calls a method of the service Routes, and prints its response.
 func askRoutes[Request any, Response proto.Message](
 	ctx context.Context, a *app, method func(routespb.RoutesClient, context.Context, Request, ...grpc.CallOption) (Response, error),
-	request Request, show func(*output.Printer, Response), tooOld string,
+	request Request, show func(*output.Printer, Response),
 ) error {
 	return a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		r, err := method(routespb.NewRoutesClient(conn), ctx, request)
-		if status.Code(err) == codes.Unimplemented {
-			return errors.New(tooOld)
-		}
 		if err != nil {
 			return err
 		}

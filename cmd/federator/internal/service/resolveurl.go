@@ -22,8 +22,7 @@ func (a *app) explainURL(ctx context.Context, flags *pflag.FlagSet, request *rou
 			return usage.Errorf("--%s does not apply to a URL, which has the port, the path and the query; remove the flag", name)
 		}
 	}
-	const tooOld = "the agent's release does not support ingress gateways; upgrade it"
-	return askRoutes(ctx, a, routespb.RoutesClient.ExplainURL, request, showURL, tooOld)
+	return askRoutes(ctx, a, routespb.RoutesClient.ExplainURL, request, showURL)
 }
 
 func showURL(p *output.Printer, r *routespb.ExplainURLResponse) {

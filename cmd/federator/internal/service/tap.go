@@ -85,8 +85,6 @@ func (p *tapPrinter) run(ctx context.Context, client tappb.TapClient) error {
 	case errors.Is(err, io.EOF) || ctx.Err() != nil:
 		p.printEnd()
 		return nil
-	case status.Code(err) == codes.Unimplemented:
-		return errors.New("the agent runs a release without taps; upgrade it, or connect to another replica")
 	case status.Code(err) == codes.Unavailable && p.start != nil:
 		return errors.New("the tap has ended early, because the agent has stopped or the connection to it was lost")
 	}

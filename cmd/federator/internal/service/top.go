@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -157,14 +155,7 @@ func validateTop(r *loadpb.TopRequest) error {
 func (a *app) askTop(ctx context.Context, conn grpc.ClientConnInterface, request *loadpb.TopRequest) (*loadpb.TopResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	r, err := loadpb.NewLoadClient(conn).Top(ctx, request)
-	if status.Code(err) == codes.Unimplemented {
-		return nil, errors.New("the agent runs a release without load reports; upgrade it, or connect to another replica")
-	}
-	if err == nil && request.GetSaturation() && len(r.GetPeriods()) == 0 { // an agent that knows saturation always sends periods
-		return nil, errors.New("the agent runs a release without saturation; upgrade it, or connect to another replica")
-	}
-	return r, err
+	return loadpb.NewLoadClient(conn).Top(ctx, request)
 }
 
 // The escape sequences of a live table. It disables line wrapping, which would scroll the screen.

@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/output"
@@ -59,11 +56,7 @@ func (a *app) topEndpoints(cmd *cobra.Command, request *loadpb.TopRequest) error
 func (a *app) askEndpoints(ctx context.Context, conn grpc.ClientConnInterface, service string) (*loadpb.EndpointsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	r, err := loadpb.NewEndpointLoadClient(conn).List(ctx, &loadpb.EndpointsRequest{Service: service})
-	if status.Code(err) == codes.Unimplemented {
-		return nil, errors.New("the agent runs a release that does not count by endpoint; upgrade it, or connect to another replica")
-	}
-	return r, err
+	return loadpb.NewEndpointLoadClient(conn).List(ctx, &loadpb.EndpointsRequest{Service: service})
 }
 
 func showEndpointLoad(p *output.Printer, service string, r *loadpb.EndpointsResponse) {

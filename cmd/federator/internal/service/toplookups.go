@@ -3,13 +3,10 @@ package service
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/output"
@@ -41,11 +38,7 @@ func (a *app) topLookups(cmd *cobra.Command, request *loadpb.TopRequest) error {
 func (a *app) askLookups(ctx context.Context, conn grpc.ClientConnInterface, filter *loadpb.Key) (*lookupspb.LookupList, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	list, err := lookupspb.NewLookupsClient(conn).List(ctx, &lookupspb.ListRequest{Service: filter.GetService(), From: filter.GetClientRegion()})
-	if status.Code(err) == codes.Unimplemented {
-		return nil, errors.New("the agent runs a release that does not count lookups; upgrade it, or connect to another replica")
-	}
-	return list, err
+	return lookupspb.NewLookupsClient(conn).List(ctx, &lookupspb.ListRequest{Service: filter.GetService(), From: filter.GetClientRegion()})
 }
 
 // addLookups follows an empty table of requests with the lookups, which are all that is known of plain clients.

@@ -225,10 +225,8 @@ func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 		v.showSaturation(p, r)
 	case len(r.GetRows()) > 0:
 		v.showRows(p, r)
-	case r.GetEmpty() != nil:
+	default:
 		p.Line("%s", strings.ReplaceAll(r.GetEmpty().GetMessage(), ". ", ".\n"))
-	default: // an older agent does not say why there are no rows
-		p.Line("No matching requests were reported. Only gRPC and Envoy clients report; see \"federator xds clients\".")
 	}
 	for _, note := range v.closingNotes(r) {
 		p.Line("%s", note)

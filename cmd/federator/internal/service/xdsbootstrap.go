@@ -120,7 +120,7 @@ func (a *app) printGRPC(b *bootstrap.Config, flags *bootstrapFlags) error {
 	if flags.relay == "" && !flags.needsRelay() {
 		if !b.ReachesAllReplicas() {
 			a.Progress("warning: this bootstrap depends on replica " + output.Sanitize(b.Servers[0].GetReplica()) +
-				". It can lead to all replicas only if they run release 0.4 or later and have the same DNS zone. Otherwise, pass --relay.")
+				". It can lead to all replicas only if they have the same DNS zone. Otherwise, pass --relay.")
 		}
 		return a.PrintData(b.GRPC())
 	}

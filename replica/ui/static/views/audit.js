@@ -16,9 +16,6 @@ export default {
 };
 
 function lists(page, {byPeople, automatic}) {
-  if (!page.overview.health) {
-    return card({title: 'Changes', hint: 'This agent is too old to tell automatic changes apart'}, entries(page, byPeople));
-  }
   return [
     card({title: 'By people', id: 'by-people', hint: `The last ${LIMIT} changes of operators and of Kubernetes objects`},
       entries(page, byPeople)),

@@ -8,7 +8,7 @@ import {card, folded, note, serviceURL, status} from '../widgets.js';
 const HOUR_MS = 3600e3;
 const MIN_AXIS_MS = 60e3;
 
-// historyCard needs the topic problems with its history. An older agent keeps none.
+// historyCard needs the topic problems with its history.
 export function historyCard(page) {
   const {history} = page.topics.problems?.data ?? {};
   if (!history) return null;

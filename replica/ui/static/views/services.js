@@ -86,9 +86,8 @@ function results(page, {services, matching, total}) {
   ];
 }
 
-// sortableColumns sort by a click, and in reverse by another. An older agent sorts only by name.
+// sortableColumns sort by a click, and in reverse by another.
 function sortableColumns(page) {
-  if (!page.overview.health) return [...sorts.values()];
   return [...sorts].map(([sort, title]) => {
     const chosen = sort === sortOf(page.query);
     const reverse = Boolean(page.query.reverse);

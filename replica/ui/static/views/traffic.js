@@ -81,19 +81,10 @@ export function statuses({statuses, requestsPerSecond}) {
       meter(statuses[field] / requestsPerSecond, statusTones[field] ?? 'busy')))));
 }
 
-// ratesOf returns the rates of a step. An older agent sends only its counts.
-function ratesOf({rates, counts = {}}, step) {
-  return rates ?? {
-    requestsPerSecond: (counts.requests ?? 0) / step,
-    errorsPerSecond: (counts.errors ?? 0) / step,
-    latencySeconds: counts.seconds / counts.timed,
-  };
-}
-
 // pointsOf returns the complete steps since the first one with traffic.
 function pointsOf(page, history) {
   const step = seconds(history.step);
-  const complete = history.points.filter(p => Date.parse(p.time) + step * 1e3 <= page.now).map(p => ({time: p.time, ...ratesOf(p, step)}));
+  const complete = history.points.filter(p => Date.parse(p.time) + step * 1e3 <= page.now).map(p => ({time: p.time, ...p.rates}));
   const began = complete.findIndex(p => volume(p) > 0);
   return began < 0 ? [] : complete.slice(began);
 }
