@@ -14,32 +14,30 @@ import (
 var commandsOfCalls = map[string][]string{
 	"Version": {"version --agent"}, "Status": {"status"}, "Check": {"check"}, "Members": {"members"}, "Services": {"services"},
 	"Endpoints": {"endpoints"}, "Resolve": {"resolve"}, "ListAudit": {"audit"}, "GetTrust": {"svid trust"},
-	"ListPolicies": {"get"}, "GetPolicy": {"get"}, "ApplyPolicy": {}, "DeletePolicy": {},
-	"ListExportRules": {"get"}, "GetExportRule": {"get"}, "CheckExport": {"export-rule check"},
-	"ApplyExportRules": {}, "DeleteExportRule": {},
-	"ListEvacuations": {"evacuate"}, "Evacuate": {"evacuate"}, "StopEvacuation": {"evacuate"},
-	"PlanDrill": {"drill plan"}, "ListDrills": {"drill list"}, "GetDrill": {"drill status"}, "ReportDrill": {"drill report"},
+	"CheckExport": {"export-rule check"},
+	"PlanDrill":   {"drill plan"}, "ListDrills": {"drill list"}, "GetDrill": {"drill status"}, "ReportDrill": {"drill report"},
 	"StartDrill": {"drill start"}, "StopDrill": {"drill stop"}, "ExtendDrill": {"drill extend"},
 	"ListGates": {"drill gate list"}, "OpenGate": {"drill gate open"}, "CloseGate": {"drill gate close"},
-	"CreateGate": {}, "DeleteGate": {},
-	"ListSchedules": {"drill schedule list"}, "ApplySchedule": {},
-	"RunSchedule": {"drill schedule run"}, "DeleteSchedule": {},
-	"ApplyServices": {}, "DeleteService": {},
-	"CAStatus": {"ca status"}, "ChangeCA": {"ca rotate", "ca taint", "ca keep", "ca handover", "ca takeover", "ca set", "ca pause", "ca resume", "ca csr", "ca import", "ca detach"},
+	"ListSchedules": {"drill schedule list"},
+	"RunSchedule":   {"drill schedule run"},
+	"CAStatus":      {"ca status"}, "ChangeCA": {"ca rotate", "ca taint", "ca keep", "ca handover", "ca takeover", "ca set", "ca pause", "ca resume", "ca csr", "ca import", "ca detach"},
 	"KeyringStatus": {"keyring status"}, "RotateKeyring": {"keyring rotate"},
 	"ListTokens": {"token list"}, "CreateToken": {"token create"}, "RevokeToken": {"token delete"},
 	"ListOperators": {"operator list"}, "CreateOperator": {"operator create"}, "DeleteOperator": {"operator delete"},
 	"SignSVID": {"svid issue"}, "RequireMTLS": {"mtls require"}, "ListMTLS": {"mtls list"}, "DeleteMTLS": {"mtls delete"},
 	"ListXDSServers": {"xds bootstrap"}, "ListXDSClients": {"xds clients"}, "GetXDSConfig": {"xds config"},
 	"IssueJWT": {"svid serve"}, "CreateMachineToken": {"svid token create"}, "ListMachineTokens": {"svid token list"}, "RevokeMachineToken": {"svid token delete"},
-	"GetBundles": {"trust-domain bundle"}, "PutTrustDomain": {"trust-domain add"}, "ListTrustDomains": {"trust-domain list"}, "DeleteTrustDomain": {},
+	"GetBundles": {"trust-domain bundle"}, "PutTrustDomain": {"trust-domain add"}, "ListTrustDomains": {"trust-domain list"},
 	"Leave": {"leave"}, "RemoveRegion": {"region delete"}, "Backup": {"backup"},
 	"SetRegionTrust": {"region trust set"}, "ListRegionTrust": {"region trust list"},
 }
 
 func TestWhoMayDoWhatIsAsTheManualSays(t *testing.T) {
-	// These use the Load, Live, Tap and Objects services.
-	may := map[string][]string{"viewer": {"top", "ui", "failback", "history"}, "operator": {"maintenance start", "maintenance stop", "tap", "failback"}}
+	// These use other services than Operator.
+	may := map[string][]string{
+		"viewer":   {"top", "ui", "failback", "history", "get", "evacuate"},
+		"operator": {"maintenance start", "maintenance stop", "tap", "failback", "evacuate"},
+	}
 	for _, m := range regexp.MustCompile(`pb\.Operator_(\w+)_FullMethodName: +(\w+)`).FindAllStringSubmatch(page(t, "../peering/rpc/methods.go"), -1) {
 		if commandsOfCalls[m[1]] == nil {
 			t.Errorf("call %s: expected the commands that make it in this test", m[1])

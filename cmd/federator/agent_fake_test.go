@@ -82,8 +82,9 @@ func west() *pb.Replica {
 func (f *fakeAgent) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
 	return &pb.StatusResponse{
 		TrustDomain: "acme.example", Zone: "clusterset.local", Self: west(), Uptime: lasting(90 * time.Second), Ready: true,
-		Raft:  &pb.RaftStatus{State: "leader", Leader: "us-west-0", Term: 2, CommitIndex: 10, AppliedIndex: 10},
-		Build: &pb.VersionResponse{Version: "v1", Protocol: 1}, Services: 2, Endpoints: 6,
+		Health: "degraded",
+		Raft:   &pb.RaftStatus{State: "leader", Leader: "us-west-0", Term: 2, CommitIndex: 10, AppliedIndex: 10},
+		Build:  &pb.VersionResponse{Version: "v1", Protocol: 1}, Services: 2, Endpoints: 6,
 		Certificate: &pb.CertificateStatus{Id: "spiffe://acme.example/federator/us-west/us-west-0", NotAfter: atHour(12)},
 		Regions: []*pb.RegionStatus{
 			{

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/test/support/must"
@@ -247,7 +249,7 @@ func TestDirectoriesAndSeveralFilesAreRead(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"a.yaml": checkoutService, "b.YML": document("DrillGate", "b", "{operators: [a]}"),
-		"sub/c.json": `{"kind": "Policy", "name": "default", "spec": {}}`,
+		"sub/c.json": `{"apiVersion": "federator.dev/v1alpha1", "kind": "ResolutionPolicy", "metadata": {"name": "default"}, "spec": {}}`,
 		"empty.yaml": "# nothing\n", "README.md": "text", ".hidden.yaml": "{", "none/x.txt": "",
 	} {
 		must.OK(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
@@ -287,12 +289,22 @@ func TestListLongerThanOnePageIsComplete(t *testing.T) {
 	}
 }
 
-func TestAgentOfRelease02IsRecognised(t *testing.T) {
+// An agent that cannot prune must refuse the command, and not apply the files without deleting anything.
+func TestPruneFailsOnAnAgentThatLacksIt(t *testing.T) {
 	a := &agent{t: t, kinds: builtin.Kinds()}
-	a.serve(grpc.NewServer()) // like release 0.2, this server lacks the Objects service
-	for _, line := range []string{"apply -f -", "get policies", "delete policy default"} {
-		a.fails(checkoutService, line, "release 0.2 or older", "Upgrade the agent")
-	}
+	server := grpc.NewServer()
+	kindspb.RegisterObjectsServer(server, onlyApplies{})
+	a.serve(server)
+	a.succeeds(checkoutService, "apply -f -")
+	a.fails(checkoutService, "apply -f - -A --prune staticservices", "runs another version")
+}
+
+type onlyApplies struct {
+	kindspb.UnimplementedObjectsServer
+}
+
+func (onlyApplies) Apply(context.Context, *kindspb.ChangeRequest) (*kindspb.ChangeResponse, error) {
+	return &kindspb.ChangeResponse{}, nil
 }
 
 // Other policies cannot make exceptions to a final FederationPolicy. A dry run names their rules that lose their effect, whether they
