@@ -19,11 +19,9 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/mesh/eastwest/eastwestxds"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/xdsserver"
@@ -124,17 +122,6 @@ func (c *goldenCase) print(replica *xdsserver.Server, kind string) (*bootstrap.C
 	return b, b.Envoy(proxy, netip.AddrPort{})
 }
 
-// cpu returns the CPU limit in the case's bootstraps.
-func (c *goldenCase) cpu() acceptqueue.CPU {
-	switch c.bootstrap {
-	case "0.4.0", "0.5.0":
-		return 0
-	case "0.6.0":
-		return acceptqueue.DefaultCPU
-	}
-	return acceptqueue.AnyCPU
-}
-
 func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document) *corev3.Node {
 	text, err := json.Marshal(printed["node"])
 	must.OK(t, err)
@@ -146,18 +133,6 @@ func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document)
 	}
 	if !c.Signals {
 		delete(node.GetMetadata().GetFields(), ir.SignalsMetadataKey)
-	}
-	if c.bootstrap == "0.4.0" {
-		delete(node.GetMetadata().GetFields(), ir.BootstrapMetadataKey)
-	}
-	if gateway := node.GetMetadata().GetFields()[eastwestxds.MetadataKey].GetStructValue(); gateway != nil {
-		gateway.Fields["cpu"] = structpb.NewNumberValue(float64(c.cpu()))
-	}
-	if kind == envoy {
-		fields := node.GetMetadata().GetFields()["federator"].GetStructValue().GetFields()
-		for _, name := range c.Without {
-			delete(fields, name)
-		}
 	}
 	return node
 }

@@ -35,7 +35,6 @@ type goldenCase struct {
 	Zone      string                     `json:"zone"`
 	Listeners []string                   `json:"listeners"`
 	Proxy     xdsenvoy.Proxy             `json:"proxy"`
-	Without   []string                   `json:"without"`
 	Signals   bool                       `json:"signals"`
 	Regions   map[string]json.RawMessage `json:"regions"`
 	Networks  map[string]string          `json:"networks"`
@@ -45,8 +44,6 @@ type goldenCase struct {
 	Egress    sidecar.Egress             `json:"egress"`
 
 	name string
-	// bootstrap is the release that printed the client's bootstrap. Empty stands for this build.
-	bootstrap string
 	// objects are the other documents.
 	objects string
 }

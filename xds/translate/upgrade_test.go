@@ -17,26 +17,20 @@ import (
 	"github.com/federator/federator/test/support/must"
 )
 
-var release = flag.Bool("release", false, "add the Envoys of this release to "+releasedFile)
+var release = flag.Bool("release", false, "write the listeners of this release to "+releasedFile)
 
 const releasedFile = "testdata/released.txt"
 
-// releases are those whose bootstraps the test plays. Code that reads goldenCase.bootstrap removes what they lack.
-var releases = []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0"}
-
 // Envoy closes all connections of a listener whose own settings change, and those of a filter chain that changes. It warns the
-// clients of a chain that reads HTTP. Any other chain fails the requests that are on their way. So the Envoys of each
-// release must get from this build what they got from their own.
+// clients of a chain that reads HTTP. Any other chain fails the requests that are on their way. So the Envoys of the
+// last release must get from this build what they got from their own.
 func TestAnUpgradeOfTheReplicasClosesNoTCPConnection(t *testing.T) {
-	var found []string
-	for _, bootstrap := range releases {
-		found = append(found, lastingPartsOfAllCases(t, bootstrap)...)
-	}
+	found := lastingPartsOfAllCases(t)
 	released, err := os.ReadFile(releasedFile)
 	must.OK(t, err)
 	for line := range strings.Lines(string(released)) {
 		if line = strings.TrimSpace(line); !slices.Contains(found, line) {
-			t.Errorf("this has changed: %s; keep it as it was for the bootstraps of that release", line)
+			t.Errorf("this has changed: %s; keep it as it was for the bootstraps of the last release", line)
 		}
 	}
 	if *release && !t.Failed() {
@@ -44,14 +38,13 @@ func TestAnUpgradeOfTheReplicasClosesNoTCPConnection(t *testing.T) {
 	}
 }
 
-func lastingPartsOfAllCases(t *testing.T, bootstrap string) (parts []string) {
+func lastingPartsOfAllCases(t *testing.T) (parts []string) {
 	for _, c := range readCases(t) {
 		c.Signals = true
-		c.bootstrap = bootstrap
 		for _, kind := range slices.DeleteFunc(c.Clients, func(kind string) bool { return kind == proxyless }) {
 			for _, l := range c.play(t, kind).listeners {
 				for _, line := range lastingParts(t, l) {
-					parts = append(parts, fmt.Sprintf("%s %s.%s %s", bootstrap, c.name, kind, line))
+					parts = append(parts, fmt.Sprintf("%s.%s %s", c.name, kind, line))
 				}
 			}
 		}

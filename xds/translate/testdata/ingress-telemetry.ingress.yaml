@@ -179,10 +179,24 @@ listeners:
                         - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
                         - and_filter:
                             filters:
-                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
-                              - metadata_filter:
-                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
-                                  match_if_key_not_found: true
+                              - and_filter:
+                                  filters:
+                                    - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                                    - metadata_filter:
+                                        matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                        match_if_key_not_found: true
+                              - or_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: false}}}
+                                    - or_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED], exclude: true}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: '!(response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms'')))'
+                                                cel_config: {enable_string_functions: true}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -225,7 +239,7 @@ listeners:
                           name: answered
                           tags:
                             - name: of
-                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,status=%RESPONSE_CODE%
+                              value_format: checkout.shop|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,route=%ROUTE_NAME%,mark=%DYNAMIC_METADATA(federator.answer:mark)%,web=%DYNAMIC_METADATA(federator.answer:web)%,status=%RESPONSE_CODE%,cluster=%UPSTREAM_CLUSTER_RAW%
                             - name: WHY
                               value_format: '%RESPONSE_CODE% %RESPONSE_CODE_DETAILS% %UPSTREAM_TRANSPORT_FAILURE_REASON%'
                               rules:
@@ -480,7 +494,27 @@ listeners:
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                  filter:
+                    or_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                        - and_filter:
+                            filters:
+                              - and_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: true}}}
+                                    - and_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED]}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: 'response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms''))'
+                                                cel_config: {enable_string_functions: true}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -515,13 +549,13 @@ listeners:
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
 
-
+                        %UPSTREAM_HOST%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS%,upload=%REQUEST_DURATION%,deadline=%REQ(grpc-timeout):10% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
@@ -860,13 +894,81 @@ listeners:
                   filter:
                     and_filter:
                       filters:
-                        - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                        - status_code_filter:
+                            comparison:
+                              op: GE
+                              value: {default_value: 1000, runtime_key: federator.count_once_from_status}
                         - and_filter:
                             filters:
-                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
-                              - metadata_filter:
-                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
-                                  match_if_key_not_found: true
+                              - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                              - and_filter:
+                                  filters:
+                                    - and_filter:
+                                        filters:
+                                          - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                                          - metadata_filter:
+                                              matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                              match_if_key_not_found: true
+                                    - or_filter:
+                                        filters:
+                                          - {header_filter: {header: {name: grpc-timeout, present_match: false}}}
+                                          - or_filter:
+                                              filters:
+                                                - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED], exclude: true}}
+                                                - extension_filter:
+                                                    name: envoy.access_loggers.extension_filters.cel
+                                                    typed_config:
+                                                      '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                      expression: '!(response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms'')))'
+                                                      cel_config: {enable_string_functions: true}
+                  typed_config:
+                    '@type': envoy.extensions.access_loggers.stats.v3.Config
+                    stats_scope:
+                      max_counters: 2000
+                      max_gauges: 2000
+                      max_histograms: 2000
+                      enable_eviction: true
+                      prefix: golden
+                      sharing_name: golden
+                    histograms:
+                      - stat:
+                          name: answered
+                          tags:
+                            - name: of
+                              value_format: '%COALESCE({"operators":["UPSTREAM_CLUSTER_RAW","RESPONSE_CODE"]})%|%UPSTREAM_HOST_NAME%|%UPSTREAM_TLS_VERSION%|%UPSTREAM_PROTOCOL%|%RESP(:STATUS):1%|%GRPC_STATUS_NUMBER%|%RESPONSE_FLAGS%,gatewayRoute=%ROUTE_NAME%'
+                        unit: Microseconds
+                        value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
+                - name: signals
+                  filter:
+                    and_filter:
+                      filters:
+                        - status_code_filter:
+                            comparison:
+                              op: LE
+                              value: {default_value: 1000, runtime_key: federator.count_once_from_status}
+                        - and_filter:
+                            filters:
+                              - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                              - and_filter:
+                                  filters:
+                                    - and_filter:
+                                        filters:
+                                          - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                                          - metadata_filter:
+                                              matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                              match_if_key_not_found: true
+                                    - or_filter:
+                                        filters:
+                                          - {header_filter: {header: {name: grpc-timeout, present_match: false}}}
+                                          - or_filter:
+                                              filters:
+                                                - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED], exclude: true}}
+                                                - extension_filter:
+                                                    name: envoy.access_loggers.extension_filters.cel
+                                                    typed_config:
+                                                      '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                      expression: '!(response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms'')))'
+                                                      cel_config: {enable_string_functions: true}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1236,7 +1338,27 @@ listeners:
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                  filter:
+                    or_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                        - and_filter:
+                            filters:
+                              - and_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: true}}}
+                                    - and_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED]}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: 'response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms''))'
+                                                cel_config: {enable_string_functions: true}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1271,13 +1393,13 @@ listeners:
                         %UPSTREAM_METADATA(federator:at)%
                         %UPSTREAM_TLS_VERSION%
 
-
+                        %UPSTREAM_HOST%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%
                         %RESPONSE_CODE%
                         %GRPC_STATUS_NUMBER%
-                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
+                        %RESPONSE_CODE_DETAILS%[ %RESPONSE_FLAGS%,upload=%REQUEST_DURATION%,deadline=%REQ(grpc-timeout):10% %UPSTREAM_PROTOCOL% %DYNAMIC_METADATA(federator.answer:mark)% %DYNAMIC_METADATA(federator.answer:web)% %UPSTREAM_TRANSPORT_FAILURE_REASON%
                         %METADATA(ROUTE:federator.guards)%
                         %REQ(:METHOD):32%
                         %PATH(NQ:ORIG_OR_PATH):1024%
@@ -1286,13 +1408,33 @@ listeners:
                   filter:
                     and_filter:
                       filters:
-                        - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                        - status_code_filter:
+                            comparison:
+                              op: LE
+                              value: {default_value: 1000, runtime_key: federator.count_once_from_status}
                         - and_filter:
                             filters:
-                              - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
-                              - metadata_filter:
-                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
-                                  match_if_key_not_found: true
+                              - {status_code_filter: {comparison: {op: GE, value: {default_value: 200}}}}
+                              - and_filter:
+                                  filters:
+                                    - and_filter:
+                                        filters:
+                                          - {status_code_filter: {comparison: {op: LE, value: {default_value: 399}}}}
+                                          - metadata_filter:
+                                              matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                              match_if_key_not_found: true
+                                    - or_filter:
+                                        filters:
+                                          - {header_filter: {header: {name: grpc-timeout, present_match: false}}}
+                                          - or_filter:
+                                              filters:
+                                                - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED], exclude: true}}
+                                                - extension_filter:
+                                                    name: envoy.access_loggers.extension_filters.cel
+                                                    typed_config:
+                                                      '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                      expression: '!(response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms'')))'
+                                                      cel_config: {enable_string_functions: true}
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:
@@ -1662,7 +1804,27 @@ listeners:
                         unit: Microseconds
                         value_format: '%COMMON_DURATION(DS_RX_BEG:DS_TX_BEG:us)%'
                 - name: signals
-                  filter: {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                  filter:
+                    or_filter:
+                      filters:
+                        - {status_code_filter: {comparison: {op: LE, value: {default_value: 199}}}}
+                        - and_filter:
+                            filters:
+                              - and_filter:
+                                  filters:
+                                    - {header_filter: {header: {name: grpc-timeout, present_match: true}}}
+                                    - and_filter:
+                                        filters:
+                                          - {grpc_status_filter: {statuses: [UNKNOWN, CANCELED]}}
+                                          - extension_filter:
+                                              name: envoy.access_loggers.extension_filters.cel
+                                              typed_config:
+                                                '@type': envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                                expression: 'response.code == 200 && request.headers[''grpc-timeout''].matches(''^[0-9]{1,8}[mun]$|^[0-9]{1,5}[HMS]$'') && duration(request.headers[''grpc-timeout''].replace(''m'', ''ms'').replace(''u'', ''us'').replace(''n'', ''ns'').lowerAscii()) <= request.duration + (request.duration < duration(''500ms'') ? request.duration : duration(''500ms''))'
+                                                cel_config: {enable_string_functions: true}
+                              - metadata_filter:
+                                  matcher: {filter: federator.answer, path: [{key: web}], value: {present_match: false}}
+                                  match_if_key_not_found: true
                   typed_config:
                     '@type': envoy.extensions.access_loggers.stats.v3.Config
                     stats_scope:

@@ -136,6 +136,8 @@ listeners:
                       regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
               http2_protocol_options:
                 max_concurrent_streams: 2147483647
+                initial_stream_window_size: 65536
+                initial_connection_window_size: 1073741824
                 override_stream_error_on_invalid_http_message: true
                 max_header_field_size_kb: 256
               server_header_transformation: PASS_THROUGH
@@ -159,7 +161,7 @@ listeners:
                       - header: {key: grpc-status, value: "4"}
                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
         name: outbound
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     traffic_direction: OUTBOUND
     internal_listener: {}
   - name: inbound
@@ -372,6 +374,7 @@ listeners:
             action:
               name: chain
               typed_config: {'@type': google.protobuf.StringValue, value: other ports plaintext}
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
@@ -412,6 +415,7 @@ listeners:
                           body:
                             inline_string: |
                               federator: a policy denies this caller; "federator explain NAMESPACE/POD ADDRESS:PORT" shows which. For a caller on a machine, pass its identity and --machine
+                    request_body_buffer_limit: "65536"
               http_filters:
                 - name: router
                   typed_config:
@@ -435,6 +439,8 @@ listeners:
                       regex: (?i)(?:|[^stw].*|s(?:|[^p].*|p(?:|[^d].*|d(?:|[^y].*|y(?:|[^/].*|/(?:|[^3].*|3(?:|[^\.].*|\.(?:|[^1].*|1(?:.+))))))))|t(?:|[^c].*|c(?:|[^p].*|p(?:.+)))|w(?:|[^e].*|e(?:|[^b].*|b(?:|[^s].*|s(?:|[^o].*|o(?:|[^c].*|c(?:|[^k].*|k(?:|[^e].*|e(?:|[^t].*|t(?:.+))))))))))
               http2_protocol_options:
                 max_concurrent_streams: 2147483647
+                initial_stream_window_size: 1048576
+                initial_connection_window_size: 1073741824
                 override_stream_error_on_invalid_http_message: true
                 max_header_field_size_kb: 256
               server_header_transformation: PASS_THROUGH
@@ -570,7 +576,7 @@ listeners:
             action:
               name: chain
               typed_config: {'@type': google.protobuf.StringValue, value: refused}
-    per_connection_buffer_limit_bytes: 65536
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
@@ -674,6 +680,7 @@ listeners:
             action:
               name: chain
               typed_config: {'@type': google.protobuf.StringValue, value: denied}
+    per_connection_buffer_limit_bytes: 16384
     listener_filters:
       - name: original_dst
         typed_config: {'@type': envoy.extensions.filters.listener.original_dst.v3.OriginalDst}
