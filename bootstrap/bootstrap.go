@@ -110,7 +110,7 @@ func (b *Config) listsReplicas() bool {
 }
 
 // firstTarget is for servers that do not list the replicas. In Kubernetes, the address of the first is a
-// name of all. An earlier release on machines resolves such a name at its own DNS port.
+// name of all. On machines, the first server resolves such a name at its own DNS port.
 func (b *Config) firstTarget() string {
 	first := b.Servers[0]
 	port := translate.PortOfAddress(first.GetAddress())

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/netip"
 	"path"
-	"slices"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -19,7 +18,6 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
@@ -35,15 +33,13 @@ func (b *Config) Envoy(p envoy.Proxy, admin netip.AddrPort) Document {
 			clusters = append(clusters, translate.EnvoyJSON(c))
 		}
 	}
-	p = b.withCapabilities(p)
-	p.LoadReports = true
 	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
 	var layers []string
 	if p.Listen.IsValid() {
 		layers = append(layers, ir.WeightsLayer)
 	}
 	out := Document{
-		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{ir.MetadataKey: p}},
+		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{ir.MetadataKey: markProxy(p)}},
 		"dynamic_resources": Document{
 			"ads_config": adsConfig(),
 			"cds_config": translate.EnvoyJSON(translate.OverADS()), "lds_config": translate.EnvoyJSON(translate.OverADS()),
@@ -56,7 +52,7 @@ func (b *Config) Envoy(p envoy.Proxy, admin netip.AddrPort) Document {
 		clusters = append(clusters, translate.EnvoyJSON(addMetrics(p.Metrics, out, static, admin)))
 	}
 	static["clusters"], out["static_resources"] = clusters, static
-	if p.InternalListeners {
+	if needsInternalListeners(p) {
 		out["bootstrap_extensions"] = []Document{internalListenerExtension()}
 	}
 	if admin.IsValid() {
@@ -143,13 +139,7 @@ func addMetrics(m envoy.Metrics, bootstrap, staticResources Document, admin neti
 	return c
 }
 
-// withCapabilities records in a proxy what its bootstrap and the replicas support.
-func (b *Config) withCapabilities(p envoy.Proxy) envoy.Proxy {
-	p.InternalListeners = len(p.Serve) > 0 || p.Listen.IsValid()
-	p.CleanInternalClose = p.InternalListeners
-	p.ListenerKeepalive = len(p.Serve) > 0 && !slices.ContainsFunc(b.Servers, func(s *pb.XDSServer) bool { return !s.GetListenerKeepalive() })
-	return p
-}
+func needsInternalListeners(p envoy.Proxy) bool { return len(p.Serve) > 0 || p.Listen.IsValid() }
 
 // internalListenerExtension enables internal listeners. Only a bootstrap can do that.
 func internalListenerExtension() Document {
@@ -166,7 +156,7 @@ func internalListenerExtension() Document {
 // it for a reset, and drops the data that it has not passed on yet.
 //
 // The layer that turns taps on comes from the replicas, as do those in more. Envoy waits for them at its start, but only
-// briefly, because older replicas send none.
+// briefly.
 func envoyRuntime(more ...string) Document {
 	source := translate.OverADS()
 	source.InitialFetchTimeout = durationpb.New(time.Second)

@@ -7,7 +7,6 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/mesh/eastwest/eastwestxds"
 	"github.com/federator/federator/mesh/egressxds"
 	"github.com/federator/federator/xds/ir"
@@ -17,8 +16,9 @@ import (
 // Gateway returns the bootstrap of an east-west gateway. secrets is the absolute path of the directory
 // with the files of [Config.EnvoySecrets]. admin must be on loopback.
 func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.AddrPort) Document {
-	node := eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port(), InternalListeners: true, CPU: acceptqueue.AnyCPU}
-	out := b.tunnelGateway(g.Name, Document{eastwestxds.MetadataKey: node}, secrets, admin, gatewayStats())
+	node := eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port()}
+	marked := markedGateway{Node: node, InternalListeners: true, CPU: ir.LongQueuesCPU}
+	out := b.tunnelGateway(g.Name, Document{eastwestxds.MetadataKey: marked}, secrets, admin, gatewayStats())
 	extension := internalListenerExtension()
 	extension["typed_config"].(Document)["buffer_size_kb"] = eastwestxds.RelayBufferKiB
 	out["bootstrap_extensions"] = []Document{extension}
@@ -27,11 +27,8 @@ func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.Addr
 	return out
 }
 
-// tunnelGateway returns what the gateways between networks and those for egress share. It adds to the metadata.
+// tunnelGateway returns what the gateways between networks and those for egress share.
 func (b *Config) tunnelGateway(id string, metadata Document, secrets string, admin netip.AddrPort, stats []Document) Document {
-	// Older replicas read only this key. They quote the invalid path and end the stream, so the
-	// gateway keeps its configuration and tries another replica.
-	metadata[ir.MetadataKey] = Document{"secrets": "this replica is too old to serve a gateway"}
 	// Envoy closes a connection on which many streams are reset early, which would cut all its tunnels.
 	runtime := Document{"overload.premature_reset_total_stream_count": 1_000_000_000}
 	replicas := b.replicasCluster(secrets)
@@ -59,18 +56,6 @@ func (b *Config) tunnelGateway(id string, metadata Document, secrets string, adm
 		"stats_sinks":          []Document{sink("accepts", toReplicas, 20, []string{acceptStatistics(queueing)})},
 	}
 	return b.reportAccepts(bootstrap, queueing)
-}
-
-// RequireCurrentReplicas makes the replicas of earlier releases refuse an east-west or egress gateway; see [ir.SinceLongQueues].
-func RequireCurrentReplicas(bootstrap Document) Document {
-	metadata := bootstrap["node"].(Document)["metadata"].(Document)
-	for _, role := range []string{eastwestxds.MetadataKey, egressxds.MetadataKey} {
-		if node, exists := metadata[role]; exists {
-			metadata[ir.SinceLongQueues] = Document{role: node}
-			delete(metadata, role)
-		}
-	}
-	return bootstrap
 }
 
 // gatewayStats selects the statistics that a gateway keeps. All lanes share one set, and so do all exports.

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/ingressxds"
 	"github.com/federator/federator/xds/ir"
@@ -25,7 +24,6 @@ const maxIngressConnections = 50_000
 
 // Ingress returns the bootstrap of an Envoy of a Gateway. adminSocket is the path of a Unix socket.
 func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
-	node.CPU = acceptqueue.AnyCPU
 	replicas := b.replicasCluster(node.Secrets)
 	// The cluster also carries a call for each request with a regional rate limit.
 	replicas.CircuitBreakers = translate.NoBreakers()
@@ -44,10 +42,7 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
 	bootstrap := b.withSignals(Document{
 		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{
-			ingress.MetadataKey: node,
-			// Older replicas read only this key. They quote the invalid path and end the stream, so the
-			// gateway keeps its configuration and tries another replica.
-			ir.MetadataKey: Document{"secrets": "this replica is too old to serve an ingress gateway"},
+			ingress.MetadataKey: markedIngress{Node: node, CPU: ir.LongQueuesCPU},
 		}},
 		"dynamic_resources": Document{
 			"ads_config": adsConfig(),
@@ -97,7 +92,7 @@ func inlineHeaders() (headers []Document) {
 // replicaCheck finds a replica that is frozen or cut off within a second. Without it, Envoy learns of that only from
 // the requests that fail, and keeps trying the replica with more of them.
 //
-// The request is not gRPC, so the port of every release refuses it at once. Any answer counts.
+// The request is not gRPC, so the port refuses it at once. Any answer counts.
 func replicaCheck() *corev3.HealthCheck {
 	half := durationpb.New(500 * time.Millisecond)
 	return &corev3.HealthCheck{

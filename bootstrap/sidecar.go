@@ -15,7 +15,6 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
@@ -49,8 +48,6 @@ func (b *Config) MachineSidecar(node sidecar.Node, adminSocket, relaySocket stri
 }
 
 func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *clusterv3.Cluster, static ...*listenerv3.Listener) Document {
-	node.SmallBuffers = true
-	node.CPU = acceptqueue.AnyCPU
 	listeners := []json.RawMessage{}
 	for _, l := range static {
 		l.BypassOverloadManager = true // a sidecar that refuses new work must stay ready for what is open
@@ -63,10 +60,7 @@ func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *cluste
 	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
 	bootstrap := b.withSignals(Document{
 		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{
-			sidecar.MetadataKey: node,
-			// Older replicas read only this key. They quote the invalid path and end the stream, so the
-			// sidecar keeps its configuration and tries another replica.
-			ir.MetadataKey: Document{"secrets": "this replica is too old to serve a sidecar"},
+			sidecar.MetadataKey: markedSidecar{Node: node, SmallBuffers: true, CPU: ir.LongQueuesCPU},
 		}},
 		"dynamic_resources": Document{
 			"ads_config": adsConfig(),

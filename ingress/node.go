@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/kinds"
 )
 
@@ -34,7 +33,7 @@ type Node struct {
 	StatusPort uint16     `json:"statusPort"`
 	// Advertise, if set, is the public address of a plain machine that differs from Address.
 	Advertise netip.Addr `json:"advertise,omitzero"`
-	// AdvertiseSecond, if set, is its public address of the other family. Releases before 0.5 ignore it.
+	// AdvertiseSecond, if set, is its public address of the other family.
 	AdvertiseSecond netip.Addr `json:"advertiseSecond,omitzero"`
 	// Secrets is the directory of the SDS files of its own identity.
 	Secrets string `json:"secrets"`
@@ -44,8 +43,6 @@ type Node struct {
 	// SystemRoots is the file with the CA certificates of its operating system. The default is
 	// /etc/ssl/certs/ca-certificates.crt.
 	SystemRoots string `json:"systemRoots,omitempty"`
-	// CPU sizes its queues of new connections.
-	CPU acceptqueue.CPU `json:"cpu,omitempty"`
 }
 
 // ListenersAddress returns the address at which a replica can try its listeners. It is invalid if they have only

@@ -60,9 +60,9 @@ type Saturation struct {
 	Saturated uint64
 	// Overflows are the requests and connections that a circuit breaker refused.
 	Retries, Overflows uint64
-	// Pools counts the reports that have Queued and Connections, and Outdated those of Envoys whose bootstrap is too
-	// old to report Retries and Ejected.
-	Pools, Outdated uint64
+	// Pools counts the reports that have Queued and Connections, and Unreported those of Envoys whose bootstrap does
+	// not report Retries and Ejected.
+	Pools, Unreported uint64
 
 	// These are the greatest values of any one client, because each has a circuit breaker and ejections of its own.
 	// LongestWait is in milliseconds, and is a lower bound.
@@ -85,7 +85,7 @@ func (s *Saturation) Use(period time.Duration, uses ...BreakerUse) {
 
 func (s *Saturation) sums() [10]*uint64 {
 	return [...]*uint64{
-		&s.Open, &s.Waiting, &s.Hanging, &s.Queued, &s.Connections, &s.Saturated, &s.Retries, &s.Overflows, &s.Pools, &s.Outdated,
+		&s.Open, &s.Waiting, &s.Hanging, &s.Queued, &s.Connections, &s.Saturated, &s.Retries, &s.Overflows, &s.Pools, &s.Unreported,
 	}
 }
 

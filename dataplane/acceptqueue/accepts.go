@@ -41,7 +41,7 @@ type Accepts struct {
 // queue, and one that does not always finds more. A harmless burst has full turns too, so these must also have accepted more
 // connections than it serves in about a quarter of a second.
 func (a Accepts) Overloaded() bool {
-	const minFullShare = 0.8
+	const minFullShare, minConnections = 0.8, 64
 	isStanding := float64(a.FullTurns) >= minFullShare*float64(a.Turns)
-	return isStanding && a.FullTurns*PerTurn > uint64(Inbound.Length(a.CPU))
+	return isStanding && a.FullTurns*PerTurn > uint64(max(minConnections, scaled(a.CPU)))
 }

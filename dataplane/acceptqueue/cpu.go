@@ -7,17 +7,13 @@ import (
 	"strings"
 )
 
-// CPU is the CPU limit of an Envoy in millicores. It is zero for a bootstrap of release 0.5.0 or earlier. Such an Envoy keeps
-// unlimited queues, because it would close its open connections if its listeners changed.
+// CPU is the CPU limit of an Envoy in millicores.
 type CPU uint32
 
 const (
 	// DefaultCPU is that of an Envoy without a limit. Sidecars and gateways have two worker threads by default.
 	DefaultCPU CPU = 2000
 	maxCPU     CPU = 64_000
-	// AnyCPU takes the place of the limit in the node of an Envoy whose queues do not depend on it. A replica of release 0.6.0 gives
-	// that Envoy the longest queues that it knows.
-	AnyCPU = maxCPU + 1
 )
 
 // OfContainer reads a number of millicores as the downward API of Kubernetes writes it, and returns zero for any other text. The

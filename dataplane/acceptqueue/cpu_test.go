@@ -24,9 +24,9 @@ func TestOfContainer(t *testing.T) {
 	}
 }
 
-func TestLengthFollowsTheCPUWithinBounds(t *testing.T) {
-	for cpu, want := range map[CPU]uint32{10: 64, 500: 128, DefaultCPU: 512, 1 << 31: 512} {
-		if found := Inbound.Length(cpu); found != want {
+func TestShortQueueFollowsTheCPUWithinBounds(t *testing.T) {
+	for cpu, want := range map[CPU]uint32{10: 16, 500: 128, DefaultCPU: 512, 1 << 31: 512} {
+		if found := ShortQueue(cpu); found != want {
 			t.Errorf("%d millicores: expected a length of %d, found %d", cpu, want, found)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"path"
 
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/clientcert"
 )
 
@@ -55,11 +54,6 @@ type Node struct {
 	SystemRoots string `json:"systemRoots,omitempty"`
 	// ClientCertificates are the names of those that the directory Secrets has for external services.
 	ClientCertificates []string `json:"clientCertificates,omitempty"`
-	// SmallBuffers is true in every bootstrap after release 0.4.0. The listeners of older sidecars keep Envoy's large
-	// buffers, because a change would close their connections.
-	SmallBuffers bool `json:"smallBuffers,omitempty"`
-	// CPU sizes its queues of new connections.
-	CPU acceptqueue.CPU `json:"cpu,omitempty"`
 	// Machine is nil in a pod.
 	Machine *Machine `json:"machine,omitempty"`
 }

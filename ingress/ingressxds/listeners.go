@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgefilters"
 	"github.com/federator/federator/xds/ir"
@@ -123,7 +122,7 @@ func (b *build) emptyListener(port *ingress.Port) *listenerv3.Listener {
 	l.StatPrefix = portName(port)
 	l.ListenerFiltersTimeout = durationpb.New(handshakeTimeout)
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(bufferBytes)
-	envoy.LimitAccepts(l, acceptqueue.Ingress, b.node.CPU)
+	envoy.LimitAccepts(l)
 	// The workers share one socket, and the first would otherwise accept most connections.
 	l.ConnectionBalanceConfig = &listenerv3.Listener_ConnectionBalanceConfig{
 		BalanceType: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance_{ExactBalance: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance{}},

@@ -104,7 +104,7 @@ func (b *build) addGateway() {
 		return
 	}
 	b.Exists = true
-	b.CountsOnce = b.observer.CallerFaults && b.gateway.HasFewRules()
+	b.CountsOnce = b.observer.Signals && b.gateway.HasFewRules()
 	b.outdated = !b.previous.Expires.IsZero() && !b.now.Before(b.previous.Expires)
 	for key, to := range b.previous.backends {
 		b.outdated = b.backend(key) != to || b.outdated

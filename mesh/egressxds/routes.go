@@ -58,7 +58,8 @@ func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Reso
 	workloads := envoy.CommonTLS(b.node.Secrets, serverport.EveryWorkload(v.TrustDomain))
 	l := eastwestxds.ConnectListener(netip.AddrPortFrom(b.node.Address, gateway.TunnelPort), workloads, manager)
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(bufferLimit)
-	envoy.LimitAccepts(l, acceptqueue.Tunnels, b.node.CPU)
+	envoy.LimitAccepts(l)
+	l.TcpBacklogSize = wrapperspb.UInt32(acceptqueue.ShortQueue(b.node.CPU))
 	status := eastwestxds.StatusListener(netip.AddrPortFrom(b.node.Address, gateway.StatusPort))
 	return []*translate.Resource{translate.Encode(listenerName, l), translate.Encode(status.GetName(), status)}
 }

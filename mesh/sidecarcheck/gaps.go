@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -51,7 +50,7 @@ func (in *injectionFacts) lookAtGaps(ctx context.Context, c *laptop.Cluster) {
 		switch {
 		case known && !slices.Contains(in.gaps[i].nodes, p.node):
 			in.gaps[i].nodes = append(in.gaps[i].nodes, p.node)
-		case !known && p.ready && p.logsGaps() && len(found) < maxKernels:
+		case !known && p.ready && len(found) < maxKernels:
 			options := &corev1.PodLogOptions{Container: inject.AgentContainer, LimitBytes: new(int64(64 << 10))}
 			log, err := c.Core.CoreV1().Pods(p.namespace).GetLogs(p.name, options).DoRaw(ctx)
 			if err != nil {
@@ -61,11 +60,6 @@ func (in *injectionFacts) lookAtGaps(ctx context.Context, c *laptop.Cluster) {
 			in.gaps = append(in.gaps, nodeGaps{nodes: []string{p.node}, gaps: gapsIn(log)})
 		}
 	}
-}
-
-// logsGaps is false for the sidecars of the releases that did not.
-func (p workloadPod) logsGaps() bool {
-	return !slices.ContainsFunc([]string{"0.3.", "0.4.", "0.5."}, func(series string) bool { return strings.HasPrefix(p.release, series) })
 }
 
 // gapsIn returns the gaps that an agent has logged.

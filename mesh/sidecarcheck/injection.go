@@ -201,7 +201,7 @@ func (in *injectionFacts) examineInjectedPods(e *feature.Examination, facts *ins
 	old := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return p.release == current })
 	eachNamespace(old, func(namespace string, pods []workloadPod) {
 		e.Note(feature.Info, codeSidecarOld, "the sidecar of release "+current+" in "+describePods(pods),
-			fmt.Sprintf("release %.60q, which keeps working until the pod is replaced", pods[0].release),
+			fmt.Sprintf("release %.60q, which runs until the pod is replaced", pods[0].release),
 			replacePods(facts.Target, namespace, pods))
 	})
 }

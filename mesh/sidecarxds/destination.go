@@ -34,8 +34,6 @@ type destination struct {
 	name      string
 	namespace string
 	families  families
-	// patient is false for a bootstrap of release 0.6.0 or earlier.
-	patient bool
 }
 
 func (d destination) Topics() []ir.Topic {
@@ -101,13 +99,13 @@ func (d destination) resolve(v *ir.View, m *translate.Memo) (sidecar.Destination
 // destinationClustersBuilder builds the cluster of an address, and the clusters that it leads to.
 type destinationClustersBuilder struct {
 	destination
-	zone, secrets                     string
-	signals, saturation, callerFaults bool
+	zone, secrets string
+	signals       bool
 }
 
 func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	found, s, port := b.resolve(v, m)
-	hasListener := s != nil && envoy.Observer{}.DialedFilters(s, port, b.name, b.patient) != nil
+	hasListener := s != nil && envoy.Observer{}.DialedFilters(s, port, b.name) != nil
 	if found.Kind == sidecar.Outside && b.egressFilters(v) != nil {
 		return b.checkedOutside(v)
 	}
@@ -123,7 +121,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 		return nil
 	})
 	lacksPort := found.NoSuchPort || found.Kind == sidecar.FederatedService && v.Service(found.Service) != nil
-	if s == nil && lacksPort && b.callerFaults {
+	if s == nil && lacksPort && b.signals {
 		target = envoy.UnknownPortMetadata(found.Service, found.Port)
 	}
 	if s == nil || found.Kind == sidecar.Direct && !hasListener {
@@ -136,7 +134,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 		if spec := s.Clusters[name]; spec.Port == port && spec.Clients&traffic.Envoy != 0 {
 			c := withSmallBuffers(envoy.SidecarCluster(&s.Config, name, spec, b.secrets))
 			if s.CarriesHTTP(port) {
-				envoy.Observer{Saturation: b.saturation}.GaugeBreaker(c, spec.Settings.CircuitBreaker)
+				envoy.Observer{Signals: b.signals}.GaugeBreaker(c, spec.Settings.CircuitBreaker)
 			} else if b.signals {
 				c.AltStatName = name + ir.TCPStatisticsSuffix
 			}
@@ -145,7 +143,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 			r.MTLS = len(r.Servers) > 0
 			out, names = append(out, r), append(names, name)
 			// A second cluster would double the limits of a circuit breaker.
-			if b.patient && r.MTLS && !s.CarriesHTTP(port) && name == s.Cluster(port) && spec.Settings.CircuitBreaker == nil {
+			if r.MTLS && !s.CarriesHTTP(port) && name == s.Cluster(port) && spec.Settings.CircuitBreaker == nil {
 				patient := translate.Encode(name+ir.PatientSuffix, envoy.PatientCopy(c))
 				patient.Servers, patient.MTLS = r.Servers, true
 				out, names = append(out, patient), append(names, patient.Name)
@@ -153,7 +151,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 			}
 		}
 	}
-	if b.patient && hasListener && !s.CarriesHTTP(port) { // also without a patient copy, because a new filter chain closes connections
+	if hasListener && !s.CarriesHTTP(port) { // also without a patient copy, because a new filter chain closes connections
 		c := aliasOf(envoy.AttemptsCluster(s.Cluster(port)), order...)
 		c.AltStatName = destinationStats
 		attempts := translate.Encode(c.GetName(), c)
@@ -169,7 +167,7 @@ func (b destinationClustersBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	if hasListener {
 		c = envoy.WithSmallBuffer(envoy.InternalCluster(b.name))
 	}
-	if b.callerFaults {
+	if b.signals {
 		c.Metadata = envoy.WithDialedTarget(c.GetMetadata(), s.Cluster(port))
 	}
 	c.AltStatName = destinationStats
@@ -188,7 +186,7 @@ func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Des
 	}
 	c := withSmallBuffers(passThrough(b.name, destinationStats))
 	c.Metadata = target
-	if found.NoSuchPort && b.callerFaults {
+	if found.NoSuchPort && b.signals {
 		c.ConnectTimeout = durationpb.New(noSuchPortTimeout)
 	}
 	if found.Kind == sidecar.Direct && b.machine == nil && v.Local.Directory.IPv4Of(b.address().Addr()).IsValid() {
@@ -203,9 +201,7 @@ func (b destinationClustersBuilder) withoutService(v *ir.View, found sidecar.Des
 	if servers != nil {
 		envoy.LeadToSidecars(c, b.secrets, servers)
 		c.ConnectTimeout = durationpb.New(envoy.HandshakeTimeout)
-		if b.patient {
-			envoy.BePatient(c)
-		}
+		envoy.BePatient(c)
 	}
 	r := translate.Encode(b.name, c)
 	r.MTLS = servers != nil
@@ -259,14 +255,13 @@ func aliasOf(name string, others ...string) *clusterv3.Cluster {
 type destinationListenerBuilder struct {
 	destination
 	observer envoy.Observer
-	buffers  buffers
 }
 
 func (b destinationListenerBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	var filters []*listenerv3.Filter
 	switch found, s, port := b.resolve(v, m); {
 	case s != nil:
-		filters = b.observer.DialedFilters(s, port, b.name, b.patient)
+		filters = b.observer.DialedFilters(s, port, b.name)
 	case found.Kind == sidecar.Outside:
 		filters = b.egressFilters(v)
 	}
@@ -276,7 +271,7 @@ func (b destinationListenerBuilder) Build(v *ir.View, m *translate.Memo) []*tran
 	l := envoy.InternalListener(b.name, []*listenerv3.FilterChain{{Name: outboundName, Filters: filters}})
 	l.StatPrefix = destinationStats
 	l.TrafficDirection = corev3.TrafficDirection_OUTBOUND
-	return []*translate.Resource{translate.Encode(b.name, b.buffers.limit(l, envoy.LocalWindow))}
+	return []*translate.Resource{translate.Encode(b.name, envoy.LimitListenerBuffers(l, envoy.LocalWindow))}
 }
 
 // destinationRoutesBuilder builds the routes of that listener. They outlive it, for the connections that are draining.

@@ -5,10 +5,8 @@ import (
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
@@ -21,19 +19,6 @@ type fixedListenersBuilder struct {
 	families families
 	ports    listenerPorts
 	secrets  string
-	buffers  buffers
-	cpu      acceptqueue.CPU
-}
-
-// buffers is [sidecar.Node.SmallBuffers].
-type buffers struct{ small bool }
-
-// limit returns a listener with the sidecar's buffers.
-func (b buffers) limit(l *listenerv3.Listener, window uint32) *listenerv3.Listener {
-	if b.small {
-		envoy.LimitListenerBuffers(l, window)
-	}
-	return l
 }
 
 func (b fixedListenersBuilder) Topics() []ir.Topic {
@@ -43,25 +28,25 @@ func (b fixedListenersBuilder) Topics() []ir.Topic {
 func (b fixedListenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resource {
 	directory := b.server.lookup(v)
 	x := b.caller.externals(v)
-	fromProgram := outboundListener(b.families, b.ports.outbound, directory.Ranges(), x, b.cpu)
-	outbound := translate.Encode(outboundName, b.buffers.limit(fromProgram, envoy.LocalWindow))
+	fromProgram := outboundListener(b.families, b.ports.outbound, directory.Ranges(), x)
+	outbound := translate.Encode(outboundName, envoy.LimitListenerBuffers(fromProgram, envoy.LocalWindow))
 	outbound.Clusters = x.hops()
 	if b.ports.inbound == 0 {
 		return append(x.listeners(), outbound)
 	}
 	ports := b.server.ports(v, m)
 	fromNetwork := inboundListener(b.families, b.ports.inbound, ports, b.secrets, v.TrustDomain)
-	envoy.LimitAccepts(fromNetwork, acceptqueue.Inbound, b.cpu)
-	if b.server.observer.ExplainsConnections() {
-		envoy.CountPlaintext(fromNetwork, dialedAddress, b.server.observer.CallerFaults)
+	envoy.LimitAccepts(fromNetwork)
+	if b.server.observer.Signals {
+		envoy.CountPlaintext(fromNetwork, dialedAddress, true)
 	}
-	inbound := translate.Encode(inboundName, b.buffers.limit(fromNetwork, envoy.NetworkWindow))
+	inbound := translate.Encode(inboundName, envoy.LimitListenerBuffers(fromNetwork, envoy.NetworkWindow))
 	inbound.MTLS = true
 	callers := callersListener(b.ports.inbound, ports)
 	if b.server.observer.Signals {
 		envoy.TapServed(callers, dialedAddress)
 	}
-	return append(x.listeners(), outbound, inbound, translate.Encode(callersName, b.buffers.limit(callers, envoy.NetworkWindow)))
+	return append(x.listeners(), outbound, inbound, translate.Encode(callersName, envoy.LimitListenerBuffers(callers, envoy.NetworkWindow)))
 }
 
 // fixedClustersBuilder builds the clusters of those listeners.

@@ -12,11 +12,9 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	logdatav3 "github.com/envoyproxy/go-control-plane/envoy/data/accesslog/v3"
-	statev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/set_filter_state/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
@@ -40,11 +38,11 @@ const (
 
 // outboundListener accepts the connections of the program. It asks a replica about the addresses in ranges, and
 // applies the external services and the egress rules to all others.
-func outboundListener(f families, port uint16, ranges []netip.Prefix, x externals, cpu acceptqueue.CPU) *listenerv3.Listener {
+func outboundListener(f families, port uint16, ranges []netip.Prefix, x externals) *listenerv3.Listener {
 	loopback := f.loopback()
 	outside, chains := x.outsideChains()
-	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], port), append(chains, onDemandChain(x.observer, cpu)))
-	envoy.LimitAccepts(l, acceptqueue.Outbound, cpu)
+	l := envoy.SocketListener(outboundName, netip.AddrPortFrom(loopback[0], port), append(chains, onDemandChain(x.observer)))
+	envoy.LimitAccepts(l)
 	for _, a := range loopback[1:] {
 		l.AdditionalAddresses = append(l.AdditionalAddresses, &listenerv3.AdditionalAddress{Address: ir.SocketAt(netip.AddrPortFrom(a, port))})
 	}
@@ -60,28 +58,14 @@ func outboundListener(f families, port uint16, ranges []netip.Prefix, x external
 }
 
 // onDemandChain forwards a connection to the cluster of its address, and requests that cluster first if necessary.
-func onDemandChain(observer envoy.Observer, cpu acceptqueue.CPU) *listenerv3.FilterChain {
+func onDemandChain(observer envoy.Observer) *listenerv3.FilterChain {
 	proxy := envoy.TCPProxy(meshChain)
 	proxy.OnDemand = &tcpv3.TcpProxy_OnDemand{OdcdsConfig: translate.OverADS(), Timeout: durationpb.New(onDemandTimeout)}
 	observer.CountConnections(proxy, envoy.TargetOfCluster, false)
 	observer.CountDialingFaults(proxy)
+	envoy.PauseBetweenAttempts(proxy)
 	filters := []*listenerv3.Filter{setState(envoy.FilterState("envoy.tcp_proxy.cluster", ir.DestinationPrefix+dialedAddress))}
-	switch { // an older bootstrap must keep its filter chain
-	case cpu == acceptqueue.AnyCPU:
-		envoy.PauseBetweenAttempts(proxy)
-	case cpu > 0:
-		filters = append(filters, nextConnectionPool())
-	}
 	return &listenerv3.FilterChain{Name: meshChain, Filters: append(filters, envoy.NetworkFilters(proxy)...)}
-}
-
-// nextConnectionPool is the filter with which release 0.6.0 spread the connections over pools.
-func nextConnectionPool() *listenerv3.Filter {
-	pool := envoy.FilterState("federator.pool", "%CEL(connection.id % 61u)%")
-	// Hashable state that is shared with the upstream is part of a pool's key.
-	pool.FactoryKey = "envoy.hashable_string"
-	pool.SharedWithUpstream = statev3.FilterStateValue_ONCE
-	return setState(pool)
 }
 
 // egressChains returns the choice for the connections to the outside, and its filter chains. Each exception has its

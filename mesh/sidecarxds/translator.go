@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/mesh/egressxds"
 	"github.com/federator/federator/xds/ir"
@@ -32,8 +31,6 @@ type Translator struct {
 	cluster  string
 	secrets  string
 	families families
-	buffers  buffers
-	cpu      acceptqueue.CPU
 	// systemRoots is [sidecar.Node.SystemRoots].
 	systemRoots  string
 	certificates clientCertificates
@@ -45,8 +42,6 @@ func New(node *sidecar.Node, namespace, cluster string) *Translator {
 	t.ports = listenerPorts{outbound: sidecar.OutboundPort, inbound: sidecar.InboundPort}
 	t.systemRoots = node.SystemRoots
 	t.certificates = clientCertificatesOf(node)
-	t.buffers.small = node.SmallBuffers
-	t.cpu = node.CPU
 	for _, a := range node.Addresses {
 		t.families.ipv4 = t.families.ipv4 || a.Is4()
 		t.families.ipv6 = t.families.ipv6 || a.Is6()
@@ -114,7 +109,7 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 	c.HomeCluster = t.cluster
 	observer := envoy.ObserverOf(c)
 	server := server{source: t.source, pod: t.pod, cluster: t.cluster, observer: observer}
-	dialed := destination{source: t.source, name: name, namespace: t.pod.Namespace, families: t.families, patient: t.cpu == acceptqueue.AnyCPU}
+	dialed := destination{source: t.source, name: name, namespace: t.pod.Namespace, families: t.families}
 	caller := server.caller(t.families, t.systemRoots)
 	caller.certificates = t.certificates
 	switch {
@@ -126,14 +121,12 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 		return translate.Shared(fixedClustersBuilder{server: server, caller: caller, zone: c.Zone, secrets: t.secrets})
 	case k == translate.LDS && name == ir.Wildcard:
 		return translate.Shared(fixedListenersBuilder{
-			server: server, caller: caller, families: t.families, ports: t.ports, secrets: t.secrets, buffers: t.buffers, cpu: t.cpu,
+			server: server, caller: caller, families: t.families, ports: t.ports, secrets: t.secrets,
 		})
 	case k == translate.CDS && ir.IsDestination(name):
-		return translate.Shared(destinationClustersBuilder{
-			destination: dialed, zone: c.Zone, secrets: t.secrets, signals: c.Signals, saturation: c.Saturation, callerFaults: c.CallerFaults,
-		})
+		return translate.Shared(destinationClustersBuilder{destination: dialed, zone: c.Zone, secrets: t.secrets, signals: c.Signals})
 	case k == translate.LDS && ir.IsDestination(name):
-		return translate.Shared(destinationListenerBuilder{destination: dialed, observer: observer, buffers: t.buffers})
+		return translate.Shared(destinationListenerBuilder{destination: dialed, observer: observer})
 	case k == translate.RDS && ir.IsDestination(name):
 		return translate.Shared(destinationRoutesBuilder{destination: dialed, region: c.Place.Region, zone: c.Zone, cluster: t.cluster})
 	case k == translate.RDS && ir.IsExternal(name):

@@ -77,14 +77,6 @@ var _ = registerCases([]problemCase{{
 	want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"}},
 	wantText: "10.0%",
 }, {
-	name:  "an old bootstrap retries each request",
-	setup: withTraffic(health.Traffic{Requests: 60, Errors: 30, Tries: 60, FailedTries: 30}),
-}, {
-	name:     "all tries of an Envoy with an old bootstrap fail",
-	setup:    withTraffic(health.Traffic{Requests: 60, Errors: 60, Tries: 60, FailedTries: 60}),
-	want:     []finding{{Severity: "warning", Code: "requests-failing", Subject: "service shop/checkout"}},
-	wantText: "100.0% of its tries from Envoys with an old bootstrap",
-}, {
 	name: "gRPC clients retry each request twice",
 	setup: withTraffic(health.Traffic{
 		Requests: 90, Errors: 60, ProxylessRequests: 90, ProxylessErrors: 60, Expected: health.Expectation{Retried: true},

@@ -30,7 +30,9 @@ func withServerCertificate(verdict policycheck.Verdict) func(*View) {
 }
 
 func withOOMKill(ago time.Duration) func(*View) {
-	return withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "m", Address: machine, OutOfMemory: noon.Add(-ago)}})
+	return withSnapshot(xdsclients.Bootstraps{
+		Killed: []xdsclients.KilledSidecar{{Identity: webID, Node: "m", Address: machine, At: noon.Add(-ago)}},
+	})
 }
 
 func withOverloadReport(ago time.Duration) func(*View) {
@@ -80,10 +82,10 @@ var _ = registerCases([]problemCase{{
 	want:     []finding{{Severity: "error", Code: "xds-root-untrusted", Subject: "xDS client at 10.0.0.7"}},
 	wantText: webID,
 }, {
-	name:     "an Envoy has a bootstrap without signals",
-	setup:    withSnapshot(xdsclients.Bootstraps{{Identity: webID, Node: "edge", Address: machine, IsOld: true, NoSignals: true}}),
-	want:     []finding{{Severity: "info", Code: "old-bootstrap", Subject: "Envoys of workload " + webID}},
-	wantText: `"edge" at 10.0.0.7, so latency, causes and plaintext calls are unknown`,
+	name:     "an Envoy has an old bootstrap",
+	setup:    withSnapshot(xdsclients.Bootstraps{Refused: []xdsclients.RefusedEnvoy{{Identity: webID, Address: machine}}}),
+	want:     []finding{{Severity: "error", Code: "bootstrap-refused", Subject: "workload " + webID + " at 10.0.0.7"}},
+	wantText: "upgrade to 0.7.0 first",
 }, {
 	name:  "a sidecar was killed",
 	setup: withOOMKill(time.Minute),

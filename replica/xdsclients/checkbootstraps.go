@@ -2,71 +2,66 @@ package xdsclients
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/federator/federator/federation/feature"
-	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeOldBootstrap = problem.Declare("old-bootstrap", problem.Info, "Envoy has an old bootstrap",
-	"An Envoy runs with the bootstrap of an earlier release, and so [does not report everything](observe.md#old-bootstraps).")
+var codeBootstrapRefused = problem.Declare("bootstrap-refused", problem.Error, "Envoy's bootstrap is too old",
+	"The replicas refuse an Envoy whose bootstrap is [from a release before 0.7.0](observe.md#old-bootstraps). "+
+		"It keeps its last configuration.")
 
-// Bootstrap is what the bootstrap of an Envoy says about it.
-type Bootstrap struct {
-	Identity, Node string
-	Address        netip.Addr
-	// IsOld is true if an earlier release generated the bootstrap, and NoSignals if the Envoy also sends no golden signals.
-	IsOld, NoSignals bool
-	// OutOfMemory is when the Envoy's predecessor was killed for lack of memory, or zero.
-	OutOfMemory time.Time
+// ReplaceBootstrap is the remedy for a bootstrap that the replicas refuse.
+const ReplaceBootstrap = "print the bootstrap again and restart Envoy, or restart the pod or the federator run of a sidecar or a gateway. " +
+	"To keep an Envoy served until then, upgrade to 0.7.0 first, and replace the bootstraps there"
+
+// RefusedEnvoy is an Envoy that tries to connect with a bootstrap of a release before 0.7.0.
+type RefusedEnvoy struct {
+	Identity string
+	Address  netip.Addr
 }
 
-// Bootstraps lists the Envoys of one replica that have an old bootstrap, or were restarted after running out of memory.
-type Bootstraps []Bootstrap
+// KilledSidecar is a machine's sidecar whose previous Envoy was killed for lack of memory.
+type KilledSidecar struct {
+	Identity, Node string
+	Address        netip.Addr
+	At             time.Time
+}
+
+// Bootstraps is what one replica has learned from the bootstraps of Envoys.
+type Bootstraps struct {
+	Refused []RefusedEnvoy
+	Killed  []KilledSidecar
+}
 
 // Examine implements [feature.Snapshot].
-func (all Bootstraps) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "bootstraps and memory of Envoys", Area: feature.Clients, Skipped: len(facts.XDSClients) == 0}
+func (b Bootstraps) Examine(facts *feature.Facts) []feature.Examination {
+	e := feature.Examination{
+		Name:    "bootstraps and memory of Envoys",
+		Area:    feature.Clients,
+		Skipped: len(facts.XDSClients)+len(b.Refused) == 0,
+	}
 	workloads := feature.Workloads{Facts: facts}
-	old := map[string][]Bootstrap{}
-	for _, b := range all {
-		if b.IsOld {
-			old[b.Identity] = append(old[b.Identity], b)
-		}
-		if p, isRecent := feature.OutOfMemory(b.OutOfMemory, facts.Now); isRecent {
-			p.Subject = fmt.Sprintf("sidecar of %s on machine %q", workloadSubject(b.Identity, b.Address.String()), b.Node)
+	for _, envoy := range b.Refused {
+		e.Problems = append(e.Problems, feature.Problem{
+			Severity: feature.Error,
+			Code:     codeBootstrapRefused,
+			Subject:  workloadSubject(envoy.Identity, envoy.Address.String()),
+			Affects:  workloads.Scope(envoy.Identity, envoy.Address),
+			Expected: "a bootstrap of release 0.7.0 or later",
+			Found:    "its Envoy has an earlier one, so replica " + facts.Replica + " refuses it, and it keeps its last endpoints and policies",
+			Action:   ReplaceBootstrap,
+		})
+	}
+	for _, sidecar := range b.Killed {
+		if p, isRecent := feature.OutOfMemory(sidecar.At, facts.Now); isRecent {
+			p.Subject = fmt.Sprintf("sidecar of %s on machine %q", workloadSubject(sidecar.Identity, sidecar.Address.String()), sidecar.Node)
 			p.Action = "give that machine, or the unit or container that runs the program, more memory; the kernel's log has the details"
-			p.Affects = workloads.Scope(b.Identity, b.Address)
+			p.Affects = workloads.Scope(sidecar.Identity, sidecar.Address)
 			e.Problems = append(e.Problems, p)
 		}
 	}
-	for _, identity := range slices.Sorted(maps.Keys(old)) {
-		e.Problems = append(e.Problems, oldBootstrap(old[identity]))
-	}
 	return []feature.Examination{e}
-}
-
-// oldBootstrap describes the Envoys of one workload.
-func oldBootstrap(envoys []Bootstrap) feature.Problem {
-	lacks := "retries, ejected endpoints and queues are unknown"
-	var names []string
-	for _, b := range envoys {
-		names = append(names, fmt.Sprintf("%q at %s", b.Node, b.Address))
-		if b.NoSignals {
-			lacks = "latency, causes and plaintext calls are unknown, and failed requests cannot be told from retried ones"
-		}
-	}
-	return feature.Problem{
-		Severity: feature.Info,
-		Code:     codeOldBootstrap,
-		Subject:  "Envoys of workload " + envoys[0].Identity,
-		Expected: "the bootstrap of this release",
-		Found:    fmt.Sprintf("an earlier one in %s, so %s", brief.List(names, feature.MaxListed), lacks),
-		Action: "when all replicas are upgraded, restart its pod or its command with this release; " +
-			"print the bootstrap of an explicit Envoy or a gateway again first",
-	}
 }

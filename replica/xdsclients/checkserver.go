@@ -18,7 +18,7 @@ var (
 	codeXDSRefused = problem.Declare("xds-refused", problem.Error, "Client rejects its configuration",
 		"An [xDS client](xds.md) rejects its configuration.")
 	codeXDSStalled = problem.Declare("xds-stalled", problem.Error, "Client no longer follows xDS",
-		"A gRPC program has [stopped following xDS](../CHANGELOG.md#040-commit-32392591). Restart it with a new bootstrap.",
+		"A gRPC program has [stopped following xDS](xds.md#when-replicas-are-lost). Restart it with a new bootstrap.",
 		problem.Timeout)
 	codeXDSCertificateRejected = problem.Declare("xds-certificate-rejected", problem.Error, "Workload's certificate is rejected",
 		"The replicas reject a workload's certificate, for example because it has expired. It keeps its last configuration, and "+
@@ -94,8 +94,7 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 					Expected: "the client watches every resource that its listener refers to",
 					Found: fmt.Sprintf("%q does not watch %q, so it ignores changes of endpoints and of allowed callers",
 						c.GetUserAgent(), s.GetAffected()),
-					Action: "grpc-go does this if its bootstrap has several entries in xds_servers, " +
-						"as those of release 0.3 and earlier have. " +
+					Action: "grpc-go does this if its bootstrap has several entries in xds_servers. " +
 						"Restart the program with a new bootstrap from: federator xds bootstrap"})
 			case "kept":
 				out = append(out, feature.Problem{Severity: feature.Warning, Code: codeXDSKept, Subject: subject,

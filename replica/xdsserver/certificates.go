@@ -114,10 +114,7 @@ func (p *Port) Feature() feature.Feature {
 type lazySnapshot struct{ server *Port }
 
 func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
-	var bootstraps xdsclients.Bootstraps
-	for _, b := range l.server.NotableBootstraps() {
-		bootstraps = append(bootstraps, xdsclients.Bootstrap(b))
-	}
+	bootstraps := xdsclients.Bootstraps{Refused: l.server.refusedBootstraps(time.Now()), Killed: l.server.killedSidecars()}
 	lost := xdsclients.LostSidecars(l.server.Sidecars.Lost())
 	return slices.Concat(
 		l.server.certificates.current(time.Now()).Examine(facts),

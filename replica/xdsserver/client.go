@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/replica/xdsclients"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
@@ -32,8 +33,8 @@ type client struct {
 	issuer string // the region whose CA has signed its certificate
 	// ingress repeats the role of an ingress gateway, so that listing those, twice a second, locks no other client.
 	ingress atomic.Pointer[ingressRole]
-	// bootstrap is nil unless check has something to say about it.
-	bootstrap atomic.Pointer[Bootstrap]
+	// killed is nil unless its bootstrap says that the previous Envoy ran out of memory.
+	killed atomic.Pointer[xdsclients.KilledSidecar]
 	// runtime is its subscription to the layer of taps.
 	runtime runtimeLayer
 
@@ -141,16 +142,16 @@ func (c *client) readNode(node *corev3.Node) error {
 	c.node, c.userAgent = brief.Clip(node.GetId(), 128, ""), brief.Clip(strings.TrimSpace(node.GetUserAgentName()+" "+version), 80, "")
 	c.declaredLocality = catalog.Locality{Region: brief.Clip(node.GetLocality().GetRegion(), 64, ""), Zone: brief.Clip(node.GetLocality().GetZone(), 64, "")}
 	c.Signals = node.GetMetadata().GetFields()[ir.SignalsMetadataKey].GetBoolValue()
-	c.Saturation = ir.BootstrapVersionOf(node) >= ir.SaturationBootstrap
-	c.CallerFaults = ir.BootstrapVersionOf(node) >= ir.CallerFaultsBootstrap
 	metadata := node.GetMetadata().GetFields()
-	maps.Copy(metadata, metadata[ir.SinceQueueLimits].GetStructValue().GetFields())
-	maps.Copy(metadata, metadata[ir.SinceLongQueues].GetStructValue().GetFields())
+	maps.Copy(metadata, metadata[ir.PodGatewayKey].GetStructValue().GetFields())
+	if isOldBootstrap(metadata) {
+		return c.refuseOldBootstrap()
+	}
 	role, translator, err := c.chooseRole(node)
 	if err != nil {
 		return err
 	}
-	c.bootstrap.Store(c.notableBootstrap(node))
+	c.noteOutOfMemory(metadata)
 	c.role = role
 	c.translator = translator
 	c.traits = translator.Traits()

@@ -15,7 +15,6 @@ import (
 	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/mesh/eastwest/eastwestxds"
-	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 )
@@ -117,30 +116,6 @@ func TestInvalidGatewaysAreRefused(t *testing.T) {
 	}
 	r.GatewayNamespace = "other"
 	refused(catalog.GatewayAccount, testGateway(), "must have the identity")
-}
-
-func TestReplicasWithoutGatewaysRefuseTheirBootstrap(t *testing.T) {
-	node := nodeOfGateway(t, testGateway())
-	delete(node.GetMetadata().GetFields(), eastwestxds.MetadataKey) // which they do not read
-	if _, err := newReplica(t, 1, 1).connect(catalog.GatewayAccount, true).handle(request{node: node, url: translate.CDS.URL()}); err == nil || !strings.Contains(err.Error(), "too old") {
-		t.Errorf("expected the stream to end with an explanation, found %v", err)
-	}
-}
-
-func TestGatewayPodIsServedOnlyByCurrentReplicas(t *testing.T) {
-	printed := (&bootstrap.Config{TrustDomain: trustDomain}).Gateway(testGateway(), "/s", netip.MustParseAddrPort("127.0.0.1:7448"))
-	ofPod := ir.AsJSON(bootstrap.RequireCurrentReplicas(printed)["node"])
-	connect := func(unknownKey string) error {
-		node := &corev3.Node{}
-		must.OK(t, protojson.Unmarshal([]byte(ofPod), node))
-		delete(node.GetMetadata().GetFields(), unknownKey)
-		_, err := newGatewayReplica(t).connect(catalog.GatewayAccount, true).handle(request{node: node, url: translate.CDS.URL()})
-		return err
-	}
-	must.OK(t, connect("none"))
-	if err := connect(ir.SinceLongQueues); err == nil || !strings.Contains(err.Error(), "too old") {
-		t.Errorf("expected a replica that does not know the key to end the stream with an explanation, found %v", err)
-	}
 }
 
 func TestAnExportRuleClosesTheTunnelToASet(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgepolicy"
 	"github.com/federator/federator/ingress/ingressxds"
+	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 )
 
@@ -67,7 +68,7 @@ func newGatewayRig(t *testing.T, g *ingress.Gateway) *gatewayRig {
 	r.envoy.issuer = r.Self.Region
 	t.Cleanup(r.envoy.close)
 	node, _ := structpb.NewStruct(map[string]any{ingress.MetadataKey: map[string]any{
-		"gateway": "edge", "listen": []any{"0.0.0.0"}, "address": "192.0.2.1", "statusPort": 1, "secrets": "/s",
+		"gateway": "edge", "listen": []any{"0.0.0.0"}, "address": "192.0.2.1", "statusPort": 1, "secrets": "/s", "cpu": ir.LongQueuesCPU,
 	}})
 	r.say(request{node: &corev3.Node{Metadata: node}, url: translate.CDS.URL()})
 	r.say(request{url: translate.LDS.URL()})

@@ -55,7 +55,6 @@ func (s loadReporting) StreamLoadStats(stream lrsv3.LoadReportingService_StreamL
 		Sidecar:    c.traits.OnDemand,
 		Ingress:    isIngress,
 		Signals:    c.Signals,
-		Saturation: c.Saturation,
 		Locality:   c.currentLocality,
 	}, &s.readers)
 }

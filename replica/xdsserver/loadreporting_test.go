@@ -47,8 +47,8 @@ func TestClientsShowWhetherTheyReportLoad(t *testing.T) {
 		{request{node: &corev3.Node{}, url: translate.LDS.URL(), names: []string{"s00000.n:80"}}, "yes"},
 		{request{node: &corev3.Node{UserAgentName: "tonic-xds"}, url: translate.LDS.URL(), names: []string{"s00000.n:80"}}, "no"},
 		{request{node: &corev3.Node{}, url: translate.LDS.URL(), names: []string{"server/10.0.0.0:80"}}, ""},
-		{request{node: envoyNode(everyService), url: translate.CDS.URL()}, "no"},
-		{request{node: envoyNode(`{"listen":"127.0.0.1:1","secrets":"/s","loadReports":true}`), url: translate.CDS.URL()}, "yes"},
+		{request{node: &corev3.Node{UserAgentName: "envoy"}, url: translate.CDS.URL()}, "no"},
+		{request{node: envoyNode(everyService), url: translate.CDS.URL()}, "yes"},
 	} {
 		client := newReplica(t, 1, 1).connect("web", false)
 		_, err := client.handle(c.first)

@@ -107,7 +107,7 @@ func (p *Port) listen() *port.Port {
 		Address: address, TLS: p.TLS, Guard: p.Guard, Log: p.Log.With("port", "xds"), Workloads: true, MaxConnections: maxConnections,
 		Protocols: map[string]identity.Authoriser{port.GRPC: identity.AllowWorkload(p.TrustDomain)},
 		Rejected: func(from netip.Addr, leaf *x509.Certificate, reason error) {
-			p.rejections.note(from, leaf, reason, time.Now())
+			p.rejections.noteHandshake(from, leaf, reason, time.Now())
 		},
 		Distrusted: func(from netip.Addr) { p.certificates.noteAlert(from.Unmap(), time.Now()) },
 	})

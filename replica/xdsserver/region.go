@@ -29,7 +29,7 @@ func (p *Port) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 	out.Address = p.address()
 	// Bootstraps are built from the following fields. SharedName is the DNS name for all replicas of the region, and is in each of
 	// their certificates. It resolves to their peer IPs, so it is offered for dialing only if clients use those.
-	out.ListenerKeepalive = true
+	out.ListenerKeepalive = true // for the command line of release 0.7.0
 	out.GatewayIdentity = p.GatewayIdentity()
 	_, err := netip.ParseAddrPort(p.Self.PeerAddress)
 	clientsDialPeerIP := err == nil && !p.InPod && !p.Advertised.IsValid()
@@ -63,18 +63,11 @@ func (p *Port) RegionStatus(ctx context.Context, r *pb.XDSStatusRequest) []*pb.X
 	out := []*pb.XDSServer{p.Status(r)}
 	for _, a := range askSiblings(ctx, p, pb.NewSiblingsClient, pb.SiblingsClient.XDSStatus, r) {
 		if a.Err != nil {
-			a.Answer = &pb.XDSServer{Replica: a.Replica.Name, Error: describeFailure(a.Err)}
+			a.Answer = &pb.XDSServer{Replica: a.Replica.Name, Error: "does not answer: " + status.Convert(a.Err).Message()}
 		}
 		out = append(out, a.Answer)
 	}
 	return out
-}
-
-func describeFailure(err error) string {
-	if status.Code(err) == codes.Unimplemented {
-		return "runs a release without xDS"
-	}
-	return "does not answer: " + status.Convert(err).Message()
 }
 
 // OwnConfig returns the xDS resources that this replica serves to the requested clients.

@@ -23,7 +23,7 @@ const (
 	maxRejections     = 256
 )
 
-// attempts are the failed handshakes of one client.
+// attempts are the failed attempts of one client to connect.
 type attempts struct {
 	count        int
 	last         time.Time
@@ -50,7 +50,7 @@ type rejection struct {
 	reason string
 }
 
-// rejections remembers the workloads whose certificates the xDS port has rejected. Such a workload keeps
+// rejections remembers the workloads that the replica has turned away. Such a workload keeps
 // its last configuration, and has no stream by which anything else could notice it.
 type rejections struct {
 	mu     sync.Mutex
@@ -59,8 +59,8 @@ type rejections struct {
 
 type workloadAt struct{ identity, address string }
 
-// note records a failed handshake. The client has not proved the identity in its certificate.
-func (r *rejections) note(from netip.Addr, leaf *x509.Certificate, reason error, now time.Time) {
+// noteHandshake records a failed handshake. The client has not proved the identity in its certificate.
+func (r *rejections) noteHandshake(from netip.Addr, leaf *x509.Certificate, reason error, now time.Time) {
 	if len(leaf.URIs) != 1 {
 		return
 	}
@@ -68,7 +68,10 @@ func (r *rejections) note(from netip.Addr, leaf *x509.Certificate, reason error,
 	if err != nil || id.Namespace == "" {
 		return
 	}
-	key := workloadAt{id.String(), from.Unmap().String()}
+	r.note(workloadAt{id.String(), from.Unmap().String()}, fmt.Sprintf("%.400s", reason), now)
+}
+
+func (r *rejections) note(key workloadAt, reason string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.latest == nil {
@@ -76,7 +79,7 @@ func (r *rejections) note(from netip.Addr, leaf *x509.Certificate, reason error,
 	}
 	r.expire(now)
 	if earlier, known := r.latest[key]; known || len(r.latest) < maxRejections {
-		r.latest[key] = rejection{earlier.plus(now), fmt.Sprintf("%.400s", reason)}
+		r.latest[key] = rejection{earlier.plus(now), reason}
 	}
 }
 

@@ -110,6 +110,7 @@ type Server struct {
 	readers  sync.WaitGroup
 
 	fallbackWarning sync.Once
+	oldBootstraps   rejections
 
 	loads         *lrs.Server
 	signals       *envoystats.Reader
@@ -233,8 +234,7 @@ func (s *Server) newGRPC() *grpc.Server {
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, ads{s})
 	lrsv3.RegisterLoadReportingServiceServer(server, loadReporting{s})
 	alsv3.RegisterAccessLogServiceServer(server, plaintextLog{s})
-	server.RegisterService(envoystats.FullService(s.receiveFullSignals), nil)
-	server.RegisterService(envoystats.ReducedService(s.receiveReducedSignals), nil)
+	server.RegisterService(envoystats.Service(s.receiveSignals), nil)
 	server.RegisterService(s.tapService(), nil)
 	meshpb.RegisterNamesServer(server, newNameService(s))
 	for _, register := range s.Register {

@@ -23,50 +23,32 @@ const (
 	signalsRate, signalsBurst = 2 << 20, 16 << 20
 	// minSignalsCost is what a small message counts for.
 	minSignalsCost = 64 << 10
-	// reducedWeight is what a byte of a reduced message counts for, because the smallest series takes about half as many.
-	reducedWeight = 2
 )
 
 func newSignalsLimiter() *rate.Limiter { return rate.NewLimiter(signalsRate, signalsBurst) }
 
-// receiveFullSignals passes on the report of one message of an Envoy.
-func (s *Server) receiveFullSignals(ctx context.Context, message []byte) error {
+// receiveSignals passes on the report of one message of an Envoy, if the limits allow that. A message that is refused counts as one
+// ignored entry.
+func (s *Server) receiveSignals(ctx context.Context, message []byte) error {
 	sender := authOf(ctx)
+	size := len(message)
 	reader := s.signals.Borrow()
 	defer s.signals.Return(reader)
-	return s.receiveSignals(sender, len(message), 1, func(caller string, now time.Time) (signals.Report, error) {
-		report, err := reader.Read(message, caller, s.regionOfSender(ctx, sender.conn), now)
-		if sender.watched != nil && sender.watched.pauses.Affects(report.Late, now) {
-			envoystats.BlamePause(&report)
-		}
-		return report, err
-	})
-}
-
-// receiveReducedSignals does the same for the agent of a sidecar of release 0.6.0.
-func (s *Server) receiveReducedSignals(ctx context.Context, message []byte) {
-	sender := authOf(ctx)
-	reader := s.signals.Borrow()
-	defer s.signals.Return(reader)
-	// A refusal does not end the stream, because the agent would answer that with a new connection.
-	_ = s.receiveSignals(sender, len(message), reducedWeight, func(caller string, now time.Time) (signals.Report, error) {
-		return reader.ReadReduced(message, caller, s.regionOfSender(ctx, sender.conn), now)
-	})
-}
-
-// receiveSignals reads a message of a size if the limits allow that. A message that is refused counts as one ignored entry.
-func (s *Server) receiveSignals(sender authInfo, size, weight int, read func(caller string, now time.Time) (signals.Report, error)) error {
 	id, _ := sender.conn.Peer()
 	var report signals.Report
 	var err error
 	switch now := time.Now(); {
 	case size > envoystats.MaxMessageBytes:
 		err = status.Errorf(codes.ResourceExhausted, "expected at most %d bytes of metrics, found %d", envoystats.MaxMessageBytes, size)
-	case !sender.signals.AllowN(now, max(weight*size, minSignalsCost)):
+	case !sender.signals.AllowN(now, max(size, minSignalsCost)):
 		err = status.Errorf(codes.ResourceExhausted, "expected at most %d messages and %d bytes of metrics a second",
 			signalsRate/minSignalsCost, signalsRate)
 	default:
-		if report, err = read(id.String(), now); err != nil {
+		report, err = reader.Read(message, id.String(), s.regionOfSender(ctx, sender.conn), now)
+		if sender.watched != nil && sender.watched.pauses.Affects(report.Late, now) {
+			envoystats.BlamePause(&report)
+		}
+		if err != nil {
 			err = status.Error(codes.InvalidArgument, err.Error())
 		}
 	}

@@ -100,7 +100,8 @@ func envoyNode(metadata string) *corev3.Node {
 	if value.UnmarshalJSON([]byte(metadata)) != nil {
 		return nil
 	}
-	return &corev3.Node{UserAgentName: "envoy", Metadata: &structpb.Struct{Fields: map[string]*structpb.Value{ir.MetadataKey: value}}}
+	fields := map[string]*structpb.Value{ir.MetadataKey: value, ir.BootstrapMetadataKey: structpb.NewNumberValue(ir.BootstrapVersion)}
+	return &corev3.Node{UserAgentName: "envoy", Metadata: &structpb.Struct{Fields: fields}}
 }
 
 const everyService = `{"listen":"127.0.0.1:1","secrets":"/s"}`

@@ -100,20 +100,18 @@ func TestEachResourceIsSummarizedInOneLine(t *testing.T) {
 func TestTheSummaryOfAServedPortShowsItsModeAndAllowedCallers(t *testing.T) {
 	port, callers := envoy.ServedPort{At: netip.MustParseAddrPort("10.0.0.1:80")}, []string{"spiffe://a/ns/shop/sa/web", "spiffe://a/ns/bank/*"}
 	for _, tt := range []struct {
-		proxy   envoy.Proxy
 		callers []string
 		want    []string
 	}{
-		{envoy.Proxy{InternalListeners: true}, callers, []string{
+		{callers, []string{
 			"{listener server/10.0.0.1:80 mtls continues at listener server/10.0.0.1:80/tls}",
 			"{listener server/10.0.0.1:80/tls mtls continues at listener server/10.0.0.1:80/callers}",
 			"{listener server/10.0.0.1:80/callers mtls callers bank/*, shop/web; cluster server/10.0.0.1:80}",
 		}},
-		{envoy.Proxy{}, callers, []string{"{listener server/10.0.0.1:80 mtls callers bank/*, shop/web; cluster server/10.0.0.1:80}"}},
-		{envoy.Proxy{InternalListeners: true}, nil, []string{"{listener server/10.0.0.1:80 plaintext cluster server/10.0.0.1:80}"}},
+		{nil, []string{"{listener server/10.0.0.1:80 plaintext cluster server/10.0.0.1:80}"}},
 	} {
 		var found []string
-		for _, listener := range port.Listeners(&tt.proxy, envoy.ServedPolicy{Policy: serverport.Port{}.PolicyFor(tt.callers)}, "a") {
+		for _, listener := range port.Listeners("/s", envoy.ServedPolicy{Policy: serverport.Port{}.PolicyFor(tt.callers)}, "a") {
 			summary, err := summary.Summarize(protojson.Format(listener.Body))
 			if err != nil {
 				t.Fatal(err)

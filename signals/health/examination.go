@@ -56,8 +56,6 @@ type Traffic struct {
 	Rejected, RejectedInPlaintext uint64
 	// ProxylessRequests and ProxylessErrors are the part of gRPC clients, whose errors include routine ones such as NOT_FOUND.
 	ProxylessRequests, ProxylessErrors uint64
-	// Tries and FailedTries are the part of Envoys with an old bootstrap, which count each retry.
-	Tries, FailedTries uint64
 	// The percentiles of the latency are zero if none was measured.
 	P50, P95, P99 time.Duration
 	// Recent is nil if all traffic of the period got an ordinary answer in time.

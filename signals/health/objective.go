@@ -61,7 +61,7 @@ func (m measure) failsTotally(recent Recent) bool {
 // at least [minFailures] requests must have been slow.
 func (t Traffic) IsSlow() bool {
 	limit := t.Expected.Objective.Latency()
-	timed := minus(t.Requests, t.ProxylessRequests+t.Tries)
+	timed := minus(t.Requests, t.ProxylessRequests)
 	return limit > 0 &&
 		(t.P99 > limit && timed >= 100*minFailures || t.P95 > limit && timed >= 20*minFailures || t.P50 > limit && timed >= minAttempts)
 }

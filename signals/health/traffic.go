@@ -27,8 +27,8 @@ const (
 	minFailures = 3
 	// mostPercent applies where some failures are routine.
 	mostPercent = 50
-	// Where each try counts, so many can fail although every request succeeds: gRPC retries at most four times, and Envoy ten.
-	retriedGRPCPercent, retriedEnvoyPercent = 80, 91
+	// Where each try counts, so many can fail although every request succeeds: gRPC retries at most four times.
+	retriedGRPCPercent = 80
 )
 
 // measure is one way in which the traffic to a destination can fail.
@@ -61,18 +61,13 @@ func measures(expected Expectation) []measure {
 	return []measure{{
 		code: codeRequestsFailing, what: "requests", percent: percent, mayBeTotal: true,
 		count: func(t Recent) (uint64, uint64) {
-			return minus(t.Errors, t.ProxylessErrors+t.FailedTries+overflows(t, false)), minus(t.Requests, t.ProxylessRequests+t.Tries)
+			return minus(t.Errors, t.ProxylessErrors+overflows(t, false)), minus(t.Requests, t.ProxylessRequests)
 		},
 		includes: func(o Outcome) bool { return !o.TCP && !o.Proxyless && isError(o) },
 	}, {
 		code: codeRequestsFailing, what: "calls from proxyless gRPC clients", percent: proxylessPercent, mayBeTotal: true,
 		count:    func(t Recent) (uint64, uint64) { return t.ProxylessErrors, t.ProxylessRequests },
 		includes: func(o Outcome) bool { return o.Proxyless && o.Cause == signals.GRPCError },
-	}, {
-		code: codeRequestsFailing, what: "tries from Envoys with an old bootstrap",
-		percent: max(percent, retriedEnvoyPercent), mayBeTotal: true,
-		count:    func(t Recent) (uint64, uint64) { return t.FailedTries, t.Tries },
-		includes: func(Outcome) bool { return false },
 	}, {
 		code: codeRequestsFailing, what: "requests", percent: max(percent, mostPercent),
 		count:    func(t Recent) (uint64, uint64) { return t.Abandoned, t.Requests },

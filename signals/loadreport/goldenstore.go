@@ -144,7 +144,7 @@ func (s *Store) ReadGolden(q Query) GoldenUsage {
 func (s *Store) UnknownEncryption(service catalog.ServiceName) (gaps []string) {
 	var names []string
 	for to, rates := range s.Totals() {
-		if rates.counts.tries > 0 && (service == allServices || service == to.Service) {
+		if rates.counts.withoutSignals > 0 && (service == allServices || service == to.Service) {
 			names = append(names, to.Service.String())
 		}
 	}
@@ -153,5 +153,5 @@ func (s *Store) UnknownEncryption(service catalog.ServiceName) (gaps []string) {
 	}
 	slices.Sort(names)
 	return []string{"the plaintext calls to " + brief.List(slices.Compact(names), feature.MaxListed) + " are unknown, " +
-		"because Envoys with an old bootstrap do not report their encryption; federator check lists them"}
+		"because Envoys with a bootstrap that sends no golden signals do not report their encryption"}
 }

@@ -61,8 +61,6 @@ func trafficOf(rates *Rates) health.Traffic {
 		RefusedConnections:  c.refusedConnections,
 		ProxylessRequests:   c.proxylessRequests,
 		ProxylessErrors:     c.proxylessErrors,
-		Tries:               c.tries,
-		FailedTries:         c.failedTries,
 	}
 	if rates.Counted > 0 { // the periods of regions differ
 		t.Period = time.Duration(float64(rates.Counted) / (rates.Requests + rates.Connections) * float64(time.Second))

@@ -125,7 +125,7 @@ func TestUnknownSaturationIsNeverZero(t *testing.T) {
 			expect(name, "open requests", proxyless)
 			expect(name, "open requests", func() {
 				envoy()
-				n.inProgress("west-1", "web", signals.Saturation{Outdated: 1})
+				n.inProgress("west-1", "web", signals.Saturation{Unreported: 1})
 			})
 		}
 		n.downgrade("west-0")

@@ -74,7 +74,7 @@ func (r *saturationRates) longestWait() time.Duration {
 // isInUse reports whether there is anything to show.
 func (r *saturationRates) isInUse() bool {
 	shown := r.sum
-	shown.Outdated = 0
+	shown.Unreported = 0
 	return shown != signals.Saturation{}
 }
 
@@ -99,7 +99,7 @@ func (r *saturationRates) encode(tcp *loadpb.TCPRates) *loadpb.Saturation {
 	if use := r.sum.Fullest; use.Allowed > 0 {
 		out.Breaker = &loadpb.BreakerUse{Limit: use.Limit.String(), Used: uint32(use.Used), Allowed: uint32(use.Allowed), Percent: 100 * use.Share()}
 	}
-	complete := r.envoys && !r.missing && r.sum.Outdated == 0
+	complete := r.envoys && !r.missing && r.sum.Unreported == 0
 	if complete || r.sum.Retries > 0 {
 		out.RetriesPerSecond = new(r.retries)
 	}

@@ -14,8 +14,8 @@ type tally struct {
 	rejected, rejectedInPlaintext uint64
 	// unfinished are the requests and connections whose cause [signals.Cause.IsUnfinished]. mute are the connections among them.
 	unfinished, mute uint64
-	// tries and failedTries are the part of Envoys without golden signals.
-	tries, failedTries uint64
+	// withoutSignals are the requests of Envoys that send only load reports, because their bootstrap is hand-written.
+	withoutSignals uint64
 }
 
 func (t *tally) addLoad(kind ClientKind, c Counts) {
@@ -25,8 +25,7 @@ func (t *tally) addLoad(kind ClientKind, c Counts) {
 		t.proxylessRequests += c.Requests
 		t.proxylessErrors += c.Errors
 	} else {
-		t.tries += c.Requests
-		t.failedTries += c.Errors
+		t.withoutSignals += c.Requests
 	}
 }
 
@@ -66,8 +65,7 @@ func (t *tally) add(o tally) {
 	t.rejectedInPlaintext += o.rejectedInPlaintext
 	t.unfinished += o.unfinished
 	t.mute += o.mute
-	t.tries += o.tries
-	t.failedTries += o.failedTries
+	t.withoutSignals += o.withoutSignals
 }
 
 func (t *tally) encode() *loadpb.Counted {

@@ -66,17 +66,17 @@ func TestHighLatencyIsReportedUntilItEnds(t *testing.T) {
 	})
 }
 
-func TestTheRetriesOfAnOldBootstrapAreNoFailuresAndItsEncryptionIsUnknown(t *testing.T) {
+func TestAnEnvoyWithoutSignalsCountsItsFailuresAndHasUnknownEncryption(t *testing.T) {
 	inNetwork(t, []string{"west-0", "east-0"}, func(n *network) {
 		everyFiveSeconds(30*time.Second, func() {
-			retried := row("web", "a", 60, 30)
-			retried.Kind = Envoy
-			n.replicas["west-0"].Receive(Rows{retried}, 0)
+			failing := row("web", "a", 60, 30)
+			failing.Kind = Envoy
+			n.replicas["west-0"].Receive(Rows{failing}, 0)
 		})
 		for name, x := range n.replicas {
 			_, gaps := x.PlaintextCalls()
 			found := findings(x, health.Expectation{})
-			if found != "" || !strings.Contains(strings.Join(gaps, ""), shop.String()+" are unknown") {
+			if found != "[warning requests-failing]" || !strings.Contains(strings.Join(gaps, ""), shop.String()+" are unknown") {
 				t.Errorf("%s: found %q and the gaps %q", name, found, gaps)
 			}
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/xds/ir"
 )
 
-// BenchmarkReport measures the work on a report about 13 services, without gRPC. The baseline is "read full".
+// BenchmarkReport measures the work on a report about 13 services, without gRPC. The baseline is "read".
 func BenchmarkReport(b *testing.B) {
 	s := xdsserver.New(b)
 	var metrics []*metricsv1.Metric
@@ -28,7 +28,7 @@ func BenchmarkReport(b *testing.B) {
 	view.Take(catalog.Changes{All: true}, time.Now())
 	r := envoystats.NewReader(view, nil).Borrow()
 	exchange := loadreport.NewExchange(loadreport.Config{Store: loadreport.NewStore(), Metrics: prometheus.NewRegistry()})
-	full, reduced := encode(metrics...), reduce(metrics...)
+	message := encode(metrics...)
 
 	run := func(name string, work func(caller string)) {
 		b.Run(name, func(b *testing.B) {
@@ -38,9 +38,8 @@ func BenchmarkReport(b *testing.B) {
 			}
 		})
 	}
-	run("read full", func(caller string) { must.Get(r.Read(full, caller, "west", time.Now())) })
-	run("read reduced", func(caller string) { must.Get(r.ReadReduced(reduced, caller, "west", time.Now())) })
-	run("read full and count", func(caller string) {
-		exchange.ReceiveGolden(must.Get(r.Read(full, caller, "west", time.Now())))
+	run("read", func(caller string) { must.Get(r.Read(message, caller, "west", time.Now())) })
+	run("read and count", func(caller string) {
+		exchange.ReceiveGolden(must.Get(r.Read(message, caller, "west", time.Now())))
 	})
 }

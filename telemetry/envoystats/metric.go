@@ -2,7 +2,7 @@ package envoystats
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// metric is one series of a full or a reduced message. It is valid until the next series is read.
+// metric is one series of a message. It is valid until the next series is read.
 type metric struct {
 	name []byte
 	// kind is gaugeField, sumField or histogramField. Any other value stands for a series that has no valid form.

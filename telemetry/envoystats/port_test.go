@@ -1,8 +1,6 @@
 package envoystats_test
 
 import (
-	"bytes"
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -17,13 +15,9 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/federator/federator/peering/rpc"
-	"github.com/federator/federator/telemetry/envoystats"
 	"github.com/federator/federator/test/support/await"
-	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/xdsserver"
 	"github.com/federator/federator/xds/ir"
-	"github.com/federator/federator/xds/relay"
 )
 
 func TestThePortNamesTheCallerAndLimitsItsMessages(t *testing.T) {
@@ -69,38 +63,4 @@ func TestThePortNamesTheCallerAndLimitsItsMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Received.Await(t, "shop/web", from+" in west-1 encrypted: 2xx=1")
-}
-
-func TestThePortAcceptsReducedMessagesUnderTheLimitOfFullOnes(t *testing.T) {
-	s := xdsserver.New(t)
-	conn := must.Get(rpc.Client((&relay.Relay{Servers: []string{s.Address}, SVID: s.SVID("shop/frontend", time.Now())}).Connect))
-	defer conn.Close()
-	both := &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
-	stream := must.Get(conn.NewStream(t.Context(), both, "/federator.signals.v1.ReducedReports/Stream", grpc.WaitForReady(true)))
-	isRefused := func(message []byte) bool {
-		before := s.Received.Ignored()
-		must.OK(t, stream.SendMsg(wrapperspb.Bytes(message)))
-		must.OK(t, stream.RecvMsg(&wrapperspb.BoolValue{}))
-		return s.Received.Ignored() > before
-	}
-	small := reduce(xdsserver.Counter("server.stats_overflow.counter", 1))
-	large := append([]byte{0}, bytes.Repeat(small[1:], envoystats.MaxMessageBytes/len(small[1:])+1)...)
-	if !isRefused(small[:5]) || !isRefused(large) || isRefused(small) {
-		t.Error("expected only the malformed and the large message to be refused")
-	}
-	if dropped, _ := s.Received.Dropped(); dropped != 1 {
-		t.Errorf("expected the small message to be counted, found %d", dropped)
-	}
-	heavy := &metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{SchemaUrl: string(make([]byte, 1_000_000))}}}
-	await.Until(t, xdsserver.Patience, "a flood to be refused", func() error {
-		for range 1000 {
-			if isRefused(small) {
-				if conn.Invoke(t.Context(), xdsserver.ExportMethod, heavy, &emptypb.Empty{}) == nil {
-					return errors.New("a full message is still accepted")
-				}
-				return nil
-			}
-		}
-		return errors.New("all messages are accepted")
-	})
 }

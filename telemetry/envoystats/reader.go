@@ -86,21 +86,7 @@ func (r *Reader) newReading(caller, clientRegion string, now time.Time) *reading
 // Read returns the report of an encoded ExportMetricsServiceRequest from an authenticated caller, which is a SPIFFE ID.
 func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
 	m := r.newReading(caller, clientRegion, now)
-	return m.readAll(message, eachMetric)
-}
-
-// ReadReduced is like [Reader.Read] for a reduced message, which it trusts no more. It also applies [BlamePause].
-func (r *Reader) ReadReduced(message []byte, caller, clientRegion string, now time.Time) (signals.Report, error) {
-	m := r.newReading(caller, clientRegion, now)
-	report, err := m.readAll(message, eachReduced)
-	if report.Late {
-		BlamePause(&report)
-	}
-	return report, err
-}
-
-func (m *reading) readAll(message []byte, decode func([]byte, func(*metric)) (late bool, err error)) (signals.Report, error) {
-	late, err := decode(message, func(one *metric) {
+	late, err := eachMetric(message, func(one *metric) {
 		if !m.read(one) {
 			m.Ignored++
 		}

@@ -163,9 +163,6 @@ func TestInventedAndImpossibleSeriesAreIgnored(t *testing.T) {
 		if report := read(r, time.Now(), metric); len(report.Rows) > 0 || report.Ignored != 1 {
 			t.Errorf("%s: expected one ignored entry, found %+v", what, report)
 		}
-		if report, _ := r.ReadReduced(reduce(metric), caller, "west", time.Now()); len(report.Rows) > 0 || report.Ignored != 1 {
-			t.Errorf("%s, reduced: expected one ignored entry, found %+v", what, report)
-		}
 	}
 }
 

@@ -2,8 +2,6 @@ package envoystats
 
 import (
 	"context"
-	"errors"
-	"io"
 	"slices"
 	"sync"
 
@@ -12,16 +10,12 @@ import (
 	protocodec "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/types/known/emptypb"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// MaxMessageBytes limits a full or a reduced message.
+// MaxMessageBytes limits a message.
 const MaxMessageBytes = 1 << 20
 
-const (
-	fullService, fullMethod       = "opentelemetry.proto.collector.metrics.v1.MetricsService", "Export"
-	reducedService, reducedMethod = "federator.signals.v1.ReducedReports", "Stream"
-)
+const serviceName, methodName = "opentelemetry.proto.collector.metrics.v1.MetricsService", "Export"
 
 // encodedMessage is a request that [codec] does not decode.
 type encodedMessage struct{ bytes []byte }
@@ -40,13 +34,13 @@ func (c codec) Unmarshal(data mem.BufferSlice, into any) error {
 	return nil
 }
 
-// ServerCodec returns the option that a server of [FullService] needs.
+// ServerCodec returns the option that a server of [Service] needs.
 func ServerCodec() grpc.ServerOption {
 	return grpc.ForceServerCodecV2(codec{encoding.GetCodecV2(protocodec.Name)})
 }
 
-// FullService describes OpenTelemetry's metrics service, which Envoy calls. A message is valid until receive returns.
-func FullService(receive func(ctx context.Context, message []byte) error) *grpc.ServiceDesc {
+// Service describes OpenTelemetry's metrics service, which Envoy calls. A message is valid until receive returns.
+func Service(receive func(ctx context.Context, message []byte) error) *grpc.ServiceDesc {
 	buffers := sync.Pool{New: func() any { return &encodedMessage{} }}
 	export := func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
 		message := buffers.Get().(*encodedMessage)
@@ -56,28 +50,5 @@ func FullService(receive func(ctx context.Context, message []byte) error) *grpc.
 		}
 		return &emptypb.Empty{}, receive(ctx, message.bytes)
 	}
-	return &grpc.ServiceDesc{ServiceName: fullService, Methods: []grpc.MethodDesc{{MethodName: fullMethod, Handler: export}}}
-}
-
-// ReducedService describes the stream on which the agents of release 0.6.0 send reduced messages. The reply to each one tells the
-// agent that the replica is alive. A reply of true would make it look for another replica.
-func ReducedService(receive func(ctx context.Context, message []byte)) *grpc.ServiceDesc {
-	serve := func(_ any, stream grpc.ServerStream) error {
-		for {
-			var message wrapperspb.BytesValue
-			err := stream.RecvMsg(&message)
-			if err == nil {
-				receive(stream.Context(), message.GetValue())
-				err = stream.SendMsg(wrapperspb.Bool(false))
-			}
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-		}
-	}
-	stream := grpc.StreamDesc{StreamName: reducedMethod, Handler: serve, ClientStreams: true, ServerStreams: true}
-	return &grpc.ServiceDesc{ServiceName: reducedService, Streams: []grpc.StreamDesc{stream}}
+	return &grpc.ServiceDesc{ServiceName: serviceName, Methods: []grpc.MethodDesc{{MethodName: methodName, Handler: export}}}
 }

@@ -107,10 +107,9 @@ func (s *Server) addSaturation(
 		uses = append(uses, signals.BreakerUse{Limit: signals.MaxConnections, Used: open, Allowed: uint64(cluster.limits.Connections)})
 	}
 	whole.Use(period, uses...)
-	if c.Envoy && !c.Saturation {
-		whole.Outdated = 1
-	}
-	if c.Envoy && !c.Signals { // other clients count these among their errors
+	if c.Envoy && !c.Signals { // its bootstrap is hand-written
+		whole.Unreported = 1
+		// Other clients count these among their errors.
 		whole.Overflows = min(stats.GetTotalDroppedRequests(), maxReportedRequests)
 	}
 	if whole.Saturation == (signals.Saturation{}) {
@@ -171,7 +170,7 @@ func (s *Server) findCluster(c *reporter, name string) (cluster calledCluster, k
 	}
 	cluster.limits = ir.LimitsOf(spec.Settings.CircuitBreaker)
 	// The clusters of --forward also carry HTTP, and so have gauges.
-	gauged := c.Saturation && cluster.limits.NeedGauges(name) && (!cluster.tcp || len(c.TCPTargets) > 0)
+	gauged := c.Signals && cluster.limits.NeedGauges(name) && (!cluster.tcp || len(c.TCPTargets) > 0)
 	if gauged || ir.HasIngressPolicy(name) {
 		cluster.limits = ir.Limits{}
 	}
@@ -192,7 +191,7 @@ func (s *Server) findExternalCluster(c *reporter, name string) (calledCluster, b
 		limits:  ir.LimitsOf(declared[i].CircuitBreaker),
 		tcp:     protocol != external.HTTP,
 	}
-	if c.Saturation && !cluster.tcp && cluster.limits.NeedGauges(name) {
+	if c.Signals && !cluster.tcp && cluster.limits.NeedGauges(name) {
 		cluster.limits = ir.Limits{}
 	}
 	return cluster, true

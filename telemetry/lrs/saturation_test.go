@@ -23,7 +23,7 @@ func TestLoadReportsTellWhatIsOpen(t *testing.T) {
 		}
 	}
 	valid := inProgress("s00000.n:80", inClusterC)
-	current := Sender{Envoy: true, Signals: true, Saturation: true}
+	current := Sender{Envoy: true, Signals: true}
 	forwarding := current
 	forwarding.TCPTargets = []string{"s00000.n"}
 	for name, tt := range map[string]struct {
@@ -33,7 +33,7 @@ func TestLoadReportsTellWhatIsOpen(t *testing.T) {
 	}{
 		"gRPC":                   {Sender{}, valid, []signals.Saturation{{Open: 10_000, Waiting: 10_000}}},
 		"Envoy has answers":      {current, valid, []signals.Saturation{{Open: 10_000, Waiting: 6000}}},
-		"an old bootstrap":       {Sender{Envoy: true}, valid, []signals.Saturation{{Open: 10_000, Waiting: 6000}, {Outdated: 1, Overflows: 4}}},
+		"no golden signals":      {Sender{Envoy: true}, valid, []signals.Saturation{{Open: 10_000, Waiting: 6000}, {Unreported: 1, Overflows: 4}}},
 		"connections never wait": {forwarding, valid, nil},
 		"an idle cluster":        {Sender{Envoy: true}, &endpointv3.ClusterStats{ClusterName: "s00000.n:80"}, nil},
 		"an unknown service":     {current, inProgress("other.n:80", inClusterC), nil},

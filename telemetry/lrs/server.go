@@ -117,8 +117,6 @@ type Sender struct {
 	Ingress bool
 	// Signals is [Report.Signals].
 	Signals bool
-	// Saturation is [translate.Client.Saturation].
-	Saturation bool
 	// Locality returns where it is now.
 	Locality func() catalog.Locality
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/test/support/ingresstest"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/xdsserver"
+	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 )
 
@@ -42,7 +43,9 @@ func askForKeyPair(t *testing.T, r *ingresstest.Replica, workload, gateway, secr
 	must.OK(t, err)
 	node := &corev3.Node{}
 	if gateway != "" {
-		claim := json.RawMessage(`{"gateway": "` + gateway + `", "listen": ["::"], "address": "127.0.0.1", "statusPort": 1, "secrets": "/s"}`)
+		claim := map[string]any{
+			"gateway": gateway, "listen": []string{"::"}, "address": "127.0.0.1", "statusPort": 1, "secrets": "/s", "cpu": ir.LongQueuesCPU,
+		}
 		text, _ := json.Marshal(map[string]any{"metadata": map[string]any{ingress.MetadataKey: claim}})
 		must.OK(t, protojson.Unmarshal(text, node))
 	}

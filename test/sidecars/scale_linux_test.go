@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dataplane/sidecar"
@@ -148,6 +149,7 @@ func nodeOfPod(t *testing.T, i int) *corev3.Node {
 	text := must.Get(json.Marshal(map[string]any{"metadata": map[string]any{sidecar.MetadataKey: described}}))
 	node := &corev3.Node{}
 	must.OK(t, protojson.Unmarshal(text, node))
+	node.Metadata.Fields[sidecar.MetadataKey].GetStructValue().Fields["cpu"] = structpb.NewNumberValue(ir.LongQueuesCPU)
 	return node
 }
 

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -328,25 +327,4 @@ func TestPoliciesApplyWhileTheServiceIsNotExported(t *testing.T) {
 	s.enforce("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}]"))
 	s.directGRPC(s.callerTLS("stranger"), server).await(request{}, "a denial", accessDenied)
 	s.directGRPC(s.callerTLS("client"), server).await(request{}, "an answer", accessAllowed)
-}
-
-func TestABootstrapWithoutInternalListenersEnforcesPolicies(t *testing.T) {
-	s := newScenario(t)
-	server := s.server("sidecar")
-	program := server.address()
-	server.ip, server.identity = s.local.Address(), s.identity("shop")
-	s.editBootstrap = func(text string) string {
-		return strings.Join(slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.Contains(line, "internalListeners") }), "\n")
-	}
-	s.startEnvoy("west", "shop", server.address(), "--listen", "off", "--serve", server.address()+"="+program)
-	s.export("west", "shop", server)
-	s.run("west", "mtls", "require", "$NS/shop")
-	client, stranger := s.callerTLS("client"), s.callerTLS("stranger")
-	s.enforce("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}]"))
-	s.awaitStatus(client, server, "GET", "/admin", 200)
-	s.awaitStatus(stranger, server, "GET", "/", 0)
-	s.enforce("west", accessYAML("shop", "deny: [{callers: [$NS/stranger]}, {paths: [/admin]}]"))
-	s.awaitStatus(client, server, "GET", "/admin", 403)
-	s.awaitStatus(client, server, "GET", "/", 200)
-	s.awaitStatus(stranger, server, "GET", "/", 403) // with internal listeners the connection is closed
 }

@@ -23,20 +23,20 @@ func TestTopShowsHowFullACircuitBreakerIs(t *testing.T) {
 func TestSaturationOfEveryKindOfClient(t *testing.T) {
 	suite.Full.Require(t)
 	runPolicyCases(t, map[string]func(*policyCase){
-		"requests": theFullestClientCounts,
-		"retries":  retriesAndEjectionsAreKnownWithANewBootstrap,
-		"gateway":  aGatewaysOwnBreakerCounts,
-		"hang":     func(c *policyCase) { aHangingServerIsNamed(c, c.http()) },
-		"hang-rpc": func(c *policyCase) { aHangingServerIsNamed(c, c.proxyless()) },
-		"hang-old": func(c *policyCase) { aHangingServerIsNamed(c, c.oldEnvoy().http(c.service)) },
+		"requests":  theFullestClientCounts,
+		"retries":   retriesAndEjectionsAreKnownWithSignals,
+		"gateway":   aGatewaysOwnBreakerCounts,
+		"hang":      func(c *policyCase) { aHangingServerIsNamed(c, c.http()) },
+		"hang-rpc":  func(c *policyCase) { aHangingServerIsNamed(c, c.proxyless()) },
+		"hang-bare": func(c *policyCase) { aHangingServerIsNamed(c, c.envoyWithoutSignals().http(c.service)) },
 	})
 }
 
-// oldEnvoy starts an Envoy that gets no filters for golden signals, and whose retries and ejections are unknown.
-func (c *policyCase) oldEnvoy() *envoyProxy {
+// envoyWithoutSignals starts an Envoy that gets no filters for golden signals, and whose retries and ejections are unknown.
+func (c *policyCase) envoyWithoutSignals() *envoyProxy {
 	c.editBootstrap = strings.NewReplacer(ir.SignalsMetadataKey, "other", ir.RetriesStatistic, "other").Replace
 	defer func() { c.editBootstrap = nil }()
-	return c.envoy("west", "old")
+	return c.envoy("west", "bare")
 }
 
 // hold sends requests that the server keeps, with a pause after each. They end when the server releases them.
@@ -107,15 +107,15 @@ func theFullestClientCounts(c *policyCase) {
 	c.awaitProblem("breaker-saturated", false)
 }
 
-func retriesAndEjectionsAreKnownWithANewBootstrap(c *policyCase) {
+func retriesAndEjectionsAreKnownWithSignals(c *policyCase) {
 	c.policy("retry: {codes: [503], backoff: 1ms}")
 	servers := c.serve("west", "unavailable", "good", "dead")
 	servers[0].setBehavior(always(unavailableAnswer))
 	servers[2].stop()
 	c.http().load(request{}, 50*time.Millisecond)
-	c.oldEnvoy().http(c.service).load(request{}, 50*time.Millisecond)
+	c.envoyWithoutSignals().http(c.service).load(request{}, 50*time.Millisecond)
 	c.awaitSaturation("west", `$NS/client +west .* 0\.0 +[1-9][0-9.]* +1`)
-	c.awaitSaturation("west", `$NS/old +west .* 0\.0 +- +-`)
+	c.awaitSaturation("west", `$NS/bare +west .* 0\.0 +- +-`)
 }
 
 func aGatewaysOwnBreakerCounts(c *policyCase) {

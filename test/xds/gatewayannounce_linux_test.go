@@ -15,26 +15,15 @@ import (
 
 	"github.com/federator/federator/dataplane/tunnel"
 	"github.com/federator/federator/test/support/must"
-	"github.com/federator/federator/test/support/suite"
 	"github.com/federator/federator/test/support/xdsserver"
 )
 
 // The remote gateway announces a sidecar's handshake only if the tunnel's request says that the caller has spoken.
 func TestATunnelSaysThatItsCallerHasSpoken(t *testing.T) {
 	t.Parallel()
-	t.Run("through internal listeners", func(t *testing.T) { reportsFirstBytes(t, false) })
-	t.Run("with a bootstrap of release 0.4.0", func(t *testing.T) {
-		suite.Full.Require(t)
-		reportsFirstBytes(t, true)
-	})
-}
-
-func reportsFirstBytes(t *testing.T, older bool) {
-	t.Parallel()
 	const connections = 200
 	n := newNetworks(t)
 	west, east := newGateway(t, n.west, "w"), newGateway(t, n.east, "e")
-	west.older = older
 	received := make(chan string, 1000)
 	east.Advertise = []string{acceptTunnels(t, east, received)}
 	echo := echoSet(t, "shop/echo", "hello")

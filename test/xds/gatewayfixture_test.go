@@ -13,13 +13,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/dataplane/tunnel"
 	"github.com/federator/federator/mesh/eastwest/eastwestxds"
@@ -102,8 +100,6 @@ type gateway struct {
 	server *xdsserver.Server
 	svid   string
 	admin  netip.AddrPort
-	// older makes its bootstrap ask for what that of release 0.4.0 does.
-	older bool
 }
 
 func (g *gateway) port(number uint16) netip.AddrPort { return netip.AddrPortFrom(g.Address, number) }
@@ -123,13 +119,7 @@ func (g *gateway) launch(t testing.TB, flags []string) {
 	for name, text := range b.EnvoySecrets() {
 		must.OK(t, os.WriteFile(filepath.Join(b.SVID, name), text, 0o600))
 	}
-	document := b.Gateway(g.Gateway, b.SVID, g.admin)
-	text := asJSON(t, document)
-	if g.older {
-		delete(document, "bootstrap_extensions")
-		text = strings.Replace(asJSON(t, document), fmt.Sprintf(`,"internalListeners":true,"cpu":%d`, acceptqueue.AnyCPU), "", 1)
-	}
-	g.Process = runEnvoyWith(t, text, g.admin, flags...)
+	g.Process = runEnvoyWith(t, asJSON(t, b.Gateway(g.Gateway, b.SVID, g.admin)), g.admin, flags...)
 }
 
 // start runs gateways, and registers them when their servers list them.

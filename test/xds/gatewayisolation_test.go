@@ -51,15 +51,8 @@ func (l *congestedLink) forward(in *net.TCPConn) {
 
 func TestTunnelsAreIndependentAndDoNotHideACutPath(t *testing.T) {
 	t.Parallel()
-	t.Run("through internal listeners", func(t *testing.T) { independentTunnels(t, false) })
-	t.Run("with a bootstrap of release 0.4.0", func(t *testing.T) { independentTunnels(t, true) })
-}
-
-func independentTunnels(t *testing.T, older bool) {
-	t.Parallel()
 	n := newNetworks(t)
 	west, east := newGateway(t, n.west, "w"), newGateway(t, n.east, "e")
-	west.older = older
 	link := &congestedLink{to: east, congested: make(chan struct{}), cut: make(chan struct{})}
 	l, err := net.Listen("tcp", anyPort)
 	must.OK(t, err)

@@ -6,14 +6,12 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -296,27 +294,4 @@ func TestServeFailsTheHandshakeWhileTheProgramIsDown(t *testing.T) {
 		return errors.Join(errors.New("it succeeds"), conn.Close())
 	})
 	must.OK(t, established.roundTrip()) // a program that shuts down gracefully can finish its work
-}
-
-func TestServeWorksWithABootstrapWithoutInternalListeners(t *testing.T) {
-	t.Parallel()
-	s := newSidecar(t)
-	// Reduce the bootstrap to what release 0.2.0 prints.
-	delete(s.config, "bootstrap_extensions")
-	delete(s.config, "layered_runtime")
-	static := s.config["static_resources"].(bootstrap.Document)
-	static["clusters"] = static["clusters"].([]json.RawMessage)[:2]
-	older := strings.NewReplacer(`,"internalListeners":true`, "", `,"cleanInternalClose":true`, "", `,"listenerKeepalive":true`, "")
-	runEnvoy(t, older.Replace(asJSON(t, s.config)), s.endpoint)
-	awaitSession(t, s.endpoint, "")
-	s.allow("shop/batch")
-	batch := awaitSession(t, s.endpoint, s.svid("shop/batch"))
-	s.allow("shop/frontend")
-	awaitSession(t, s.endpoint, s.svid("shop/frontend"))
-	if _, err := openSession(t, s.endpoint, s.svid("shop/batch")); err == nil {
-		t.Error("expected the removed caller to be refused")
-	}
-	batch.stopsWorking(t)
-	must.OK(t, s.program.Close())
-	s.checkReports(t, false)
 }

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// This file has the names with which Envoy counts the failures on its own side. Only an Envoy with a [CallerFaultsBootstrap]
-// uses them.
+// This file has the names with which Envoy counts the failures on its own side.
 
 // A series of [FailedConnections] whose target begins with one of these prefixes counts the calls that lead to no service. The
 // rest is the host of a request, or NAMESPACE/NAME:PORT. A caller chooses both, so these series have a scope of their own, with

@@ -42,7 +42,7 @@ func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 			name: "a gateway", input: "ingress-telemetry", kind: ingressGateway, statPrefix: "port-80", objects: gatewayWithHosts(1),
 			want: requestCost{
 				Filters:         "read_cause router",
-				DisabledFilters: 26, AccessLogs: 7, FormatFields: 17, HeaderOperations: 6, Routes: 4,
+				DisabledFilters: 26, AccessLogs: 8, FormatFields: 26, HeaderOperations: 6, Routes: 4,
 			},
 		},
 		{
@@ -50,7 +50,7 @@ func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 			objects: gatewayWithHosts(50),
 			want: requestCost{
 				Filters:         "table_by_host table_by_host_again read_cause router",
-				DisabledFilters: 24, AccessLogs: 7, FormatFields: 17, HeaderOperations: 6, Routes: 4,
+				DisabledFilters: 24, AccessLogs: 8, FormatFields: 26, HeaderOperations: 6, Routes: 4,
 			},
 		},
 		{

@@ -16,7 +16,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/compile"
 	"github.com/federator/federator/ingress/ingressxds"
@@ -44,9 +43,6 @@ func (c *goldenCase) translateForIngress(t *testing.T) result {
 	identity, _ := catalog.SPIFFEID(xdsserver.TrustDomain, "shop/"+ingress.Account("edge"))
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals
-	client.Saturation = c.Signals
-	client.CallerFaults = c.Signals
-	node.CPU = acceptqueue.AnyCPU
 	translator := ingressxds.New(follower.Store, traffic.Name{Namespace: "shop", Name: "edge"}, node)
 	translator.Planner(client).Build(view, &translate.Memo{})
 	build := func(k translate.Kind, names ...string) (out []*translate.Resource) {

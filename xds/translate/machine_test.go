@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/mesh/machinecatalog"
@@ -33,8 +32,6 @@ func (c *goldenCase) translateForMachine(t *testing.T) result {
 		Pod: "host", Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.11")}, Secrets: xdsenvoy.DefaultSVID,
 		Machine: &sidecar.Machine{Service: own.Name, Ports: federated.Service(own).Ports, OutboundPort: 27482, InboundPort: 27450, Key: 1},
 	}
-	node.CPU = acceptqueue.AnyCPU
-	node.SmallBuffers = true
 	must.OK(t, node.Validate())
 	machines, dials := machinecatalog.New(federated), slices.Clone(c.Dials)
 	for _, s := range federated.Services() {

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/mesh/localcatalog"
@@ -37,8 +36,7 @@ func (c *goldenCase) translateForSidecar(t *testing.T) result {
 	view.External = external.NewDirectory(federated, "clusterset.local", nil, nil) // it does not run
 	view.Take(catalog.Changes{All: true}, time.Now())
 
-	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID, SmallBuffers: true}
-	node.CPU = acceptqueue.AnyCPU
+	node := sidecar.Node{Pod: pod.Name, Addresses: pod.Addresses, Secrets: xdsenvoy.DefaultSVID}
 	r := c.buildSidecar(t, view, sidecarxds.New(&node, pod.Namespace, xdsserver.Region+"-1"), c.Dials)
 	r.printed = r.bootstrap.Sidecar(node, xdsenvoy.DefaultSVID+"/admin.sock")
 	return r
@@ -49,8 +47,6 @@ func (c *goldenCase) buildSidecar(t *testing.T, view *ir.View, translator *sidec
 	identity, _ := catalog.SPIFFEID(xdsserver.TrustDomain, c.Identity)
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals
-	client.Saturation = c.Signals
-	client.CallerFaults = client.Saturation
 	build := func(k translate.Kind, names []string) (out []*translate.Resource) {
 		byName := map[string]*translate.Resource{}
 		for _, name := range names {

@@ -32,13 +32,9 @@ type Client struct {
 	HomeCluster string
 	// Configured is true once a gateway has accepted its configuration.
 	Configured bool
-	// Signals is true if the bootstrap sends golden signals. Other Envoys must not record any.
+	// Signals is true if the bootstrap sends golden signals, as those do that federator prints for callers. Other Envoys, such
+	// as one with a hand-written bootstrap, must not record any.
 	Signals bool
-	// Saturation is true if the bootstrap also sends retries, ejections and the gauges of circuit breakers.
-	Saturation bool
-	// CallerFaults is true if Envoy also counts unknown names and ports, expired deadlines, and callers' own TLS on a strict port.
-	// Its taps then also name the endpoint.
-	CallerFaults bool
 }
 
 // AsServer returns the client as a server.

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
@@ -35,10 +34,6 @@ type Node struct {
 	// Secrets is the directory of the files of [bootstrap.Config.EnvoySecrets].
 	Secrets   string `json:"secrets"`
 	AdminPort uint16 `json:"adminPort"`
-	// InternalListeners says that the bootstrap enables them. Those of release 0.4.0 do not.
-	InternalListeners bool `json:"internalListeners,omitempty"`
-	// CPU sizes its queues of new connections.
-	CPU acceptqueue.CPU `json:"cpu,omitempty"`
 }
 
 // Validate reports the first problem.

@@ -27,7 +27,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/serverport"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/tunnel"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
@@ -64,13 +63,13 @@ func tunnelListener(g Host, trustDomain string) *listenerv3.Listener {
 	}}
 	manager := ConnectManager(TunnelName, translate.HTTPFilter(translate.CallersFilter, denyAll), translate.HTTPFilter(slotKey, slotToMetadata))
 	l := ConnectListener(netip.AddrPortFrom(g.Address, catalog.GatewayTunnelPort), tls, manager)
-	// The first filter chain is that of release 0.3.0. It stays, so that an upgrade closes no tunnel.
+	// New connections use the second filter chain. The first has none, and stays only so that the listener does not change.
 	manager.Http2ProtocolOptions.ConnectionKeepalive = envoy.Pings(callerPingInterval, downloadPingTimeout)
 	manager.DelayedCloseTimeout = durationpb.New(0)
 	envoy.AddPreferredChain(l, envoy.NetworkFilters(manager))
 	l.FilterChains[1].Name = TunnelName
 	l.DrainType = listenerv3.Listener_DEFAULT // so that a draining gateway sends GOAWAY
-	envoy.LimitAccepts(l, acceptqueue.Tunnels, g.CPU)
+	envoy.LimitAccepts(l)
 	// A few connections may carry most traffic, so chance must not put them on one worker.
 	l.ConnectionBalanceConfig = &listenerv3.Listener_ConnectionBalanceConfig{BalanceType: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance_{
 		ExactBalance: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance{},

@@ -34,7 +34,7 @@ const (
 	// refuses the first refusedAttempts. If more arrive, its pool has no other gateway that works.
 	tunnelAttempts, refusedAttempts = 6, 4
 
-	// tunnelsPerConnection applies to the gateways of release 0.3.0, and to the probes of replicas.
+	// tunnelsPerConnection applies to the probes of replicas. Each tunnel has a connection of its own.
 	tunnelsPerConnection = 256
 	// uploadWindow and DownloadWindow limit what a gateway buffers for one tunnel. When a server closes
 	// its connection, Envoy resets the tunnel and drops what does not fit into the window
@@ -75,17 +75,13 @@ func RegionClusters(g Host, region string, pool ir.RemotePool, trustDomain strin
 	probes := remoteCluster(probesClusterName(region), region, pool, g.Secrets, trustDomain)
 	configureForTunnels(tunnels)
 	configureForProbes(probes)
-	if g.hasLongQueues() {
-		envoy.LimitWaiting(tunnels)
-	}
+	envoy.LimitWaiting(tunnels)
 	all := []*translate.Resource{translate.Encode(tunnels.GetName(), tunnels), translate.Encode(probes.GetName(), probes)}
 	all[0].MTLS, all[1].MTLS = true, true
-	if g.hasLongQueues() {
-		patient := translate.Encode(tunnels.GetName()+ir.PatientSuffix, envoy.PatientCopy(tunnels))
-		patient.MTLS = true
-		all = append(all, patient, attemptsCluster(region, tunnels.GetName(), patient.Name))
-	}
-	for _, r := range relaysTo(g, region) {
+	patient := translate.Encode(tunnels.GetName()+ir.PatientSuffix, envoy.PatientCopy(tunnels))
+	patient.MTLS = true
+	all = append(all, patient, attemptsCluster(region, tunnels.GetName(), patient.Name))
+	for _, r := range relaysTo(region) {
 		all = append(all, translate.Encode(r.from, r.cluster(g)))
 	}
 	return all

@@ -37,9 +37,7 @@ import (
 // connection with CONNECT_ERROR, as the remote gateway does for a server's reset, and it reports any reset with
 // an ordinary code. So it takes two relays until both kinds of failure reach the client.
 //
-// Each relay listens on a Unix socket. If the bootstrap allows it, the second is reached through an internal listener instead,
-// which needs no system calls. Replicas of release 0.4.0 know only its socket, and a gateway that comes from one of them keeps
-// its open tunnels there.
+// Each relay listens on a Unix socket, but the second is reached through an internal listener, which needs no system calls.
 //
 // The first relay must get a new socket connection for each tunnel. A lane reads the caller's first bytes while it connects, and
 // the kernel reports both events in order. An internal or shared connection can be ready before the bytes are read, and the
@@ -53,9 +51,8 @@ const relayPrefix, relayStats = "relay/", "relay"
 // Envoy's work for each byte falls with their size.
 const RelayBufferKiB = 1024
 
-// TunnelsPerEvent is how many new tunnels a relay takes from one connection in each turn of Envoy's event loop. It paces the
-// handshakes of a gateway that a replica of release 0.5.0 configures. It must not be less than the first relay accepts, or the
-// tunnels would wait at the second, whose queue has no limit.
+// TunnelsPerEvent is how many new tunnels a relay takes from one connection in each turn of Envoy's event loop. It must not be
+// less than the first relay accepts, or the tunnels would wait at the second, whose queue has no limit.
 const TunnelsPerEvent = acceptqueue.PerTurn
 
 // relayWindow is well above what the buffers between two relays hold; see [DownloadWindow].
@@ -71,15 +68,11 @@ type relay struct {
 	isSecond bool
 }
 
-func relaysTo(g Host, region string) []relay {
-	remote := gatewaysClusterName(region)
-	if g.hasLongQueues() {
-		remote = attemptsClusterName(region)
-	}
+func relaysTo(region string) []relay {
 	between := TunnelClusterPrefix + region + "/relay"
 	return []relay{
 		{name: relayPrefix + region + "/1", from: TunnelClusterPrefix + region, to: between, window: DownloadWindow},
-		{name: relayPrefix + region + "/2", from: between, to: remote, window: relayWindow, isSecond: true},
+		{name: relayPrefix + region + "/2", from: between, to: attemptsClusterName(region), window: relayWindow, isSecond: true},
 	}
 }
 
@@ -94,7 +87,7 @@ func (r relay) address(gateway netip.Addr) *corev3.Address {
 func (r relay) cluster(g Host) *clusterv3.Cluster {
 	c := envoy.ListenerCluster(r.from, &endpointv3.Endpoint{Address: r.address(g.Address)})
 	options := ConnectionPerTunnel(TunnelHTTP2(r.window))
-	if r.isSecond && g.InternalListeners {
+	if r.isSecond {
 		c = envoy.InternalCluster(r.internalName())
 		c.Name = r.from
 		c.LoadAssignment.ClusterName = r.from
@@ -125,10 +118,10 @@ func relayListeners(g Host, lanes []ir.LaneSpec) (out []*translate.Resource) {
 		}
 	}
 	for _, region := range slices.Sorted(maps.Keys(regions)) {
-		for _, r := range relaysTo(g, region) {
+		for _, r := range relaysTo(region) {
 			listeners := []*listenerv3.Listener{r.socketListener(g)}
-			if r.isSecond && g.InternalListeners {
-				listeners = append(listeners, r.internalListener(g))
+			if r.isSecond {
+				listeners = append(listeners, r.internalListener())
 			}
 			for _, l := range listeners {
 				encoded := translate.Encode(l.GetName(), l)
@@ -147,27 +140,27 @@ func (r relay) socketListener(g Host) *listenerv3.Listener {
 		StatPrefix:      relayStats,
 		EnableReusePort: wrapperspb.Bool(false),
 		DrainType:       listenerv3.Listener_MODIFY_ONLY,
-		FilterChains:    translate.Chain(r.manager(g), nil),
+		FilterChains:    translate.Chain(r.manager(), nil),
 	}
-	envoy.LimitAccepts(l, acceptqueue.Relay, g.CPU)
+	envoy.LimitAccepts(l)
 	return l
 }
 
-func (r relay) internalListener(g Host) *listenerv3.Listener {
-	l := envoy.InternalListener(r.internalName(), translate.Chain(r.manager(g), nil))
+func (r relay) internalListener() *listenerv3.Listener {
+	l := envoy.InternalListener(r.internalName(), translate.Chain(r.manager(), nil))
 	l.StatPrefix = relayStats
 	l.DrainType = listenerv3.Listener_MODIFY_ONLY
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(RelayBufferKiB << 10)
 	return l
 }
 
-func (r relay) manager(g Host) *hcmv3.HttpConnectionManager {
+func (r relay) manager() *hcmv3.HttpConnectionManager {
 	action := translate.ToCluster(r.to)
 	action.Timeout = durationpb.New(0)
 	routes := translate.ForAnyHost(r.name, &routev3.Route{Match: connectMatch(), Action: &routev3.Route_Route{Route: action}})
 	routes.ValidateClusters = wrapperspb.Bool(false) // a region has no cluster while it has no gateways
 	router := translate.Router()
-	if r.isSecond && g.limitsQueues() {
+	if r.isSecond {
 		action.RetryPolicy = tunnelRetries()
 		routes.VirtualHosts[0].IncludeRequestAttemptCount = true
 		router = envoy.RouterSettingHeader(tunnel.AttemptHeader, "%REQ(x-envoy-attempt-count)%")

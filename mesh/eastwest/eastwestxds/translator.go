@@ -9,7 +9,6 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 )
@@ -22,26 +21,11 @@ type Host struct {
 	Address   netip.Addr
 	Secrets   string
 	AdminPort uint16
-	// InternalListeners is [Node.InternalListeners].
-	InternalListeners bool
-	CPU               acceptqueue.CPU
 }
-
-// limitsQueues is false for a bootstrap of release 0.5.0 or earlier.
-func (g Host) limitsQueues() bool { return g.CPU > 0 }
-
-// hasLongQueues is false for a bootstrap of release 0.6.0 or earlier.
-func (g Host) hasLongQueues() bool { return g.CPU == acceptqueue.AnyCPU }
 
 // New returns the translator for a gateway.
 func New(g *Node) Translator {
-	return Translator{Host: Host{
-		Address:           g.Address,
-		Secrets:           g.Secrets,
-		AdminPort:         g.AdminPort,
-		InternalListeners: g.InternalListeners,
-		CPU:               g.CPU,
-	}}
+	return Translator{Host: Host{Address: g.Address, Secrets: g.Secrets, AdminPort: g.AdminPort}}
 }
 
 func (Translator) Traits() translate.Traits {

@@ -7,13 +7,7 @@ import (
 	"github.com/federator/federator/dataplane/acceptqueue"
 )
 
-// LimitAccepts protects a listener from overload, as package acceptqueue describes. It does nothing for an old bootstrap.
-func LimitAccepts(l *listenerv3.Listener, queue acceptqueue.Queue, cpu acceptqueue.CPU) {
-	if cpu == 0 {
-		return
-	}
+// LimitAccepts protects a listener from overload, as package acceptqueue describes.
+func LimitAccepts(l *listenerv3.Listener) {
 	l.MaxConnectionsToAcceptPerSocketEvent = wrapperspb.UInt32(acceptqueue.PerTurn)
-	if cpu != acceptqueue.AnyCPU {
-		l.TcpBacklogSize = wrapperspb.UInt32(queue.Length(cpu))
-	}
 }

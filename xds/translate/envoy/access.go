@@ -14,7 +14,6 @@ import (
 	streamlogv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/access_loggers/stream/v3"
 	rbacfilterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
-	networkrbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/rbac/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -53,33 +52,8 @@ func needsHTTP(class access.Class, declaredHTTP bool) bool {
 	return class.NeedsHTTP() || declaredHTTP && class.DryRun != nil && class.DryRun.NeedsHTTP()
 }
 
-// tableFilters returns the network filters for a bootstrap without internal listeners, where one
-// filter chain terminates TLS for all callers.
-func (s ServedPort) tableFilters(policy ServedPolicy, proxy *tcpv3.TcpProxy) []*listenerv3.Filter {
-	switch {
-	case policy.limited:
-		return append([]*listenerv3.Filter{RecordCaller()}, NetworkFilters(s.withCallerLimits(s.httpManager(policy.Table, peerCaller), policy))...)
-	case slices.ContainsFunc(policy.Table, func(c access.Class) bool { return needsHTTP(c, policy.DeclaredHTTP) }):
-		return NetworkFilters(s.httpManager(policy.Table, peerCaller))
-	case slices.ContainsFunc(policy.Table, func(c access.Class) bool { return c.Denied }):
-		rbac := translate.Pack(&networkrbacv3.RBAC{StatPrefix: translate.CallersFilter, Rules: translate.TableRules(policy.Table)})
-		return append([]*listenerv3.Filter{{Name: translate.CallersFilter, ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: rbac}}}, NetworkFilters(proxy)...)
-	}
-	return NetworkFilters(proxy)
-}
-
 func NetworkFilters(only proto.Message) []*listenerv3.Filter {
 	return translate.Chain(only, nil)[0].GetFilters()
-}
-
-// admitted returns the callers of the classes that have access, in ascending order.
-func admitted(t access.Table) (callers []string) {
-	for _, class := range slices.Backward(t) {
-		if !class.Denied {
-			callers = append(callers, class.Caller)
-		}
-	}
-	return callers
 }
 
 // narrowings returns a suffix for the name of a wildcard's filter chain. A caller that gets a narrower

@@ -25,7 +25,7 @@ const (
 )
 
 // LimitListenerBuffers gives a listener small buffers. Envoy closes the connections of a listener that gets or loses them.
-func LimitListenerBuffers(l *listenerv3.Listener, window uint32) {
+func LimitListenerBuffers(l *listenerv3.Listener, window uint32) *listenerv3.Listener {
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(smallBuffer)
 	for _, chain := range l.GetFilterChains() {
 		for _, filter := range chain.GetFilters() {
@@ -36,6 +36,7 @@ func LimitListenerBuffers(l *listenerv3.Listener, window uint32) {
 			}
 		}
 	}
+	return l
 }
 
 // KeepBodies lets Envoy keep as much of a request for a retry or a mirror as on an [InternalListener] without small buffers.

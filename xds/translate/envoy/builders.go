@@ -20,12 +20,10 @@ type instance struct {
 	proxy        *Proxy
 	zone, region string
 	signals      bool
-	saturation   bool
-	callerFaults bool
 }
 
 func (a *instance) observer() Observer {
-	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, Saturation: a.saturation, CallerFaults: a.callerFaults}
+	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals}
 }
 
 func revisionOf(s *ir.Service) uint64 { return s.Revision }
@@ -43,10 +41,10 @@ func configTopics(patterns []string) (topics []ir.Topic) {
 
 // clusterBuilder builds one cluster that an Envoy has named.
 type clusterBuilder struct {
-	name       string
-	service    catalog.ServiceName
-	secrets    string
-	saturation bool
+	name    string
+	service catalog.ServiceName
+	secrets string
+	signals bool
 }
 
 func (b clusterBuilder) Topics() []ir.Topic {
@@ -62,7 +60,7 @@ func (b clusterBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Resour
 	if !exists {
 		return nil
 	}
-	return []*translate.Resource{Observer{Saturation: b.saturation}.calledCluster(s, b.name, spec, b.secrets)}
+	return []*translate.Resource{Observer{Signals: b.signals}.calledCluster(s, b.name, spec, b.secrets)}
 }
 
 func (a Observer) calledCluster(s *ir.Service, name string, spec ir.ClusterSpec, secrets string) *translate.Resource {
@@ -73,10 +71,10 @@ func (a Observer) calledCluster(s *ir.Service, name string, spec ir.ClusterSpec,
 
 // clustersBuilder builds all clusters. The collectors among them depend on the services that the Envoy serves.
 type clustersBuilder struct {
-	ports      translate.Frozen[Proxy]
-	zone       string
-	server     ir.Workload
-	saturation bool
+	ports   translate.Frozen[Proxy]
+	zone    string
+	server  ir.Workload
+	signals bool
 }
 
 func (b clustersBuilder) Topics() []ir.Topic {
@@ -89,7 +87,7 @@ func (b clustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resou
 	byService := translate.Reuse(m, v.Matching(a.proxy.reached()), revisionOf, func(s *ir.Service) (out []*translate.Resource) {
 		for _, name := range slices.Sorted(maps.Keys(s.Clusters)) {
 			if spec := s.Clusters[name]; spec.Clients&traffic.Envoy != 0 {
-				out = append(out, Observer{Saturation: b.saturation}.calledCluster(s, name, spec, a.proxy.Secrets))
+				out = append(out, Observer{Signals: b.signals}.calledCluster(s, name, spec, a.proxy.Secrets))
 			}
 		}
 		return out
@@ -158,8 +156,6 @@ type listenersBuilder struct {
 	zone, region string
 	server       ir.Workload
 	signals      bool
-	saturation   bool
-	callerFaults bool
 }
 
 func (b listenersBuilder) Topics() []ir.Topic {
@@ -168,10 +164,7 @@ func (b listenersBuilder) Topics() []ir.Topic {
 }
 
 func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) (out []*translate.Resource) {
-	a := &instance{
-		Workload: b.server, view: v, proxy: new(b.ports.Value()), zone: b.zone, region: b.region, signals: b.signals, saturation: b.saturation,
-		callerFaults: b.callerFaults,
-	}
+	a := &instance{Workload: b.server, view: v, proxy: new(b.ports.Value()), zone: b.zone, region: b.region, signals: b.signals}
 	if a.proxy.Listen.IsValid() {
 		out = append(out, a.httpListener())
 		out = append(out, a.observedListeners()...)
@@ -211,9 +204,8 @@ func (a *instance) serveListeners(at netip.AddrPort) []*translate.Resource {
 	policy.telemetry = a.serverTelemetry(at)
 	if a.signals {
 		policy.tappedAs = a.EndpointAt(at)
-		policy.countsPlaintext = a.observer().ExplainsConnections()
 	}
-	listeners := ServedPort{At: at}.Listeners(a.proxy, policy, a.view.TrustDomain)
+	listeners := ServedPort{At: at}.Listeners(a.proxy.Secrets, policy, a.view.TrustDomain)
 	public := drainOnRevocation(listeners[0], a.view.OwnIdentity(a.Workload, at))
 	public.Serves, public.MTLS = at.String(), policy.Callers != nil
 	return listeners

@@ -65,7 +65,7 @@ func unknownLog(filter *accesslogv3.AccessLogFilter, target, text, part string) 
 
 // countUnknownHosts makes the HTTP port of an explicit Envoy count the requests that match the host of no service.
 func (a Observer) countUnknownHosts(m *hcmv3.HttpConnectionManager) {
-	if a.CallerFaults {
+	if a.Signals {
 		host := fmt.Sprintf("%s%%REQ(:AUTHORITY):%d%%", ir.UnknownHostPrefix, ir.MaxUnknownBytes)
 		notFound := statusIs(accesslogv3.ComparisonFilter_EQ, http.StatusNotFound)
 		m.AccessLog = append(m.AccessLog, unknownLog(notFound, host, "<"+TargetOfHost+">", "<>"))
@@ -75,7 +75,7 @@ func (a Observer) countUnknownHosts(m *hcmv3.HttpConnectionManager) {
 // CountDialingFaults makes the TCP proxy for a sidecar's addresses count the connections to a port that the service lacks, and
 // those on which nobody spoke. It reads [UnknownPortMetadata] and [WithDialedTarget].
 func (a Observer) CountDialingFaults(proxy *tcpv3.TcpProxy) {
-	if !a.CallerFaults {
+	if !a.Signals {
 		return
 	}
 	label := func(key string) string { return "%CLUSTER_METADATA(" + ir.MetadataKey + ":" + key + ")%" }

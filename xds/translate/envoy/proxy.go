@@ -30,18 +30,6 @@ type Proxy struct {
 	Serve map[netip.AddrPort]netip.AddrPort `json:"serve,omitempty"`
 	// Secrets is the directory of the files of [bootstrap.Config.EnvoySecrets].
 	Secrets string `json:"secrets"`
-	// InternalListeners says that the bootstrap has the extension and the clusters that
-	// [ServedPort] describes. [bootstrap.Config.Envoy] sets it; bootstraps of release 0.2.0 lack it.
-	InternalListeners bool `json:"internalListeners,omitempty"`
-	// CleanInternalClose says that the bootstrap keeps Envoy from losing data when an internal listener
-	// closes a connection. [bootstrap.Config.Envoy] sets it; bootstraps of release 0.3.0 lack it.
-	CleanInternalClose bool `json:"cleanInternalClose,omitempty"`
-	// ListenerKeepalive asks for TCP keepalive on the ports of Serve. [bootstrap.Config.Envoy] sets it only
-	// if all replicas support it: Envoy rejects a listener whose socket options change.
-	ListenerKeepalive bool `json:"listenerKeepalive,omitempty"`
-	// LoadReports says that the bootstrap has load_stats_config. [bootstrap.Config.Envoy] sets it;
-	// bootstraps of release 0.2.0 lack it.
-	LoadReports bool `json:"loadReports,omitempty"`
 	// Metrics is entirely in the bootstrap, and unknown to the replicas.
 	Metrics Metrics `json:"-"`
 }

@@ -27,20 +27,14 @@ func (a Observer) CountGatewayRequests(m *hcmv3.HttpConnectionManager) {
 	if !a.Signals {
 		return
 	}
-	ofServices := requestSeries{target: gatewayTarget, endpoint: endpointNameField, atGateway: true, callerFaults: a.CallerFaults}
-	if a.CallerFaults { // an Envoy with an earlier bootstrap keeps its filter chains
-		ofBoth := ofServices
-		ofBoth.items = "," + ir.GatewayRouteItem + "=%ROUTE_NAME%"
-		ofBoth.successesIf = countsOnce(true)
-		m.AccessLog = append(m.AccessLog, ofBoth.logs(sharedScope(ir.SignalsScope, maxSeries))[0])
-		ofServices.successesIf = countsOnce(false)
-	}
+	ofServices := requestSeries{target: gatewayTarget, endpoint: endpointNameField, atGateway: true}
+	ofBoth := ofServices
+	ofBoth.items = "," + ir.GatewayRouteItem + "=%ROUTE_NAME%"
+	ofBoth.successesIf = countsOnce(true)
+	m.AccessLog = append(m.AccessLog, ofBoth.logs(sharedScope(ir.SignalsScope, maxSeries))[0])
+	ofServices.successesIf = countsOnce(false)
 	m.AccessLog = append(m.AccessLog, ofServices.logs(sharedScope(ir.SignalsScope, maxSeries))...)
 	a.tapCalls(m, gatewayTarget)
-	// An earlier bootstrap gives up on a message after 250 ms, so those for the rules could displace those for the services.
-	if !a.Saturation {
-		return
-	}
 	ofRules := ofServices
 	ofRules.target = ir.RuleTargetPrefix + gatewayTarget
 	ofRules.protocolPrefix = ir.RuleProtocolPrefix

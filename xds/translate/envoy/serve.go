@@ -13,7 +13,6 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	statev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/set_filter_state/v3"
 	inspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	setstatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/set_filter_state/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	inputsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/matching/common_inputs/network/v3"
@@ -71,29 +70,21 @@ func (s ServedPort) callersName() string { return s.name() + CallersListenerSuff
 //
 // The name and the socket options of the public listener must be the same on every replica that
 // an Envoy can reach, in every release. Envoy cannot bind the port again after a change of either.
-func (s ServedPort) Listeners(p *Proxy, policy ServedPolicy, trustDomain string) []*translate.Resource {
-	public, next := SocketListener(s.name(), s.At, nil), s.name()
+func (s ServedPort) Listeners(secrets string, policy ServedPolicy, trustDomain string) []*translate.Resource {
+	public := SocketListener(s.name(), s.At, nil)
+	public.TcpKeepalive = TCPKeepalive()
 	var inner []*translate.Resource
-	if policy.Callers != nil && p.InternalListeners {
-		next = s.tlsName()
-		inner = []*translate.Resource{s.tlsListener(p.Secrets, trustDomain, policy), s.callersListener(p, policy)}
-	}
-	proxy := TCPProxy(next)
-	if p.ListenerKeepalive {
-		public.TcpKeepalive = TCPKeepalive()
+	if policy.Callers == nil {
+		proxy := TCPProxy(s.name())
+		public.FilterChains = translate.Chain(proxy, nil)
+		filters := s.classFilters(policy.Table[0], policy, proxy)
+		public.FilterChains[0].Filters = filters
+		if observed := s.observe(policy.telemetry, filters, policy.Table[0]); observed != nil {
+			AddPreferredChain(public, observed)
+		}
 	} else {
-		proxy.IdleTimeout = durationpb.New(idleTimeoutWithoutKeepalive)
-	}
-	public.FilterChains = translate.Chain(proxy, nil)
-	switch {
-	case policy.Callers == nil:
-		public.FilterChains[0].Filters = s.classFilters(policy.Table[0], policy, proxy)
-	case !p.InternalListeners:
-		public.FilterChains = TerminatingTLS(proxy, p.Secrets, admitted(policy.Table))
-		public.FilterChains[0].Filters = s.tableFilters(policy, proxy)
-	}
-	if inner == nil {
-		s.observePublic(public, policy)
+		public.FilterChains = translate.Chain(TCPProxy(s.tlsName()), nil)
+		inner = []*translate.Resource{s.tlsListener(secrets, trustDomain, policy), s.callersListener(policy)}
 	}
 	policy.tap(public)
 	return append([]*translate.Resource{translate.Encode(s.name(), public)}, inner...)
@@ -127,7 +118,7 @@ func (s ServedPort) tlsListener(secrets, trustDomain string, policy ServedPolicy
 		Name: s.tlsName(), Address: s.tlsAddress(), EnableReusePort: wrapperspb.Bool(false), FilterChains: chains,
 		PerConnectionBufferLimitBytes: wrapperspb.UInt32(InternalBufferKiB << 10),
 	}
-	if policy.countsPlaintext {
+	if policy.tappedAs.IsValid() {
 		inspector := &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&inspectorv3.TlsInspector{})}
 		l.ListenerFilters = []*listenerv3.ListenerFilter{{Name: "tls_inspector", ConfigType: inspector}}
 		l.ListenerFiltersTimeout = durationpb.New(HandshakeTimeout)
@@ -175,11 +166,11 @@ func FilterState(key, format string) *statev3.FilterStateValue {
 
 // callersListener is an internal listener, so no other process can connect to it. It has no
 // default filter chain, so it closes the connections of other callers.
-func (s ServedPort) callersListener(p *Proxy, policy ServedPolicy) *translate.Resource {
+func (s ServedPort) callersListener(policy ServedPolicy) *translate.Resource {
 	l := InternalListener(s.callersName(), nil)
 	l.FilterChains, l.FilterChainMatcher = s.CallerChains("", policy)
 	policy.tap(l)
-	return p.encodeInternal(l)
+	return translate.Encode(l.GetName(), l)
 }
 
 // CallerChains returns the filter chains of the callers that [RecordCaller] has recorded, and the matcher that selects
@@ -204,7 +195,7 @@ func (s ServedPort) ClassChains(name string, class access.Class, policy ServedPo
 		name += " (dry run)"
 		chains = append(chains, &listenerv3.FilterChain{Name: name, Filters: s.classFilters(class, policy, TCPProxy(s.program()))})
 	}
-	if filters := s.observeClass(policy.telemetry, chains[len(chains)-1].GetFilters(), class); filters != nil {
+	if filters := s.observe(policy.telemetry, chains[len(chains)-1].GetFilters(), class); filters != nil {
 		chains = append(chains, &listenerv3.FilterChain{Name: name + " (observed)", Filters: filters})
 	}
 	return chains
@@ -232,23 +223,6 @@ func UseChain(name string) *xdsmatcherv3.Matcher_OnMatch {
 	return &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
 		Action: &xdscorev3.TypedExtensionConfig{Name: "chain", TypedConfig: translate.Pack(wrapperspb.String(name))},
 	}}
-}
-
-// encodeInternal encodes an internal listener. Without [Proxy.CleanInternalClose], Envoy loses the data that is
-// on its way when such a listener closes a connection. Its default delay of one second then saves most responses.
-func (p *Proxy) encodeInternal(l *listenerv3.Listener) *translate.Resource {
-	if p.CleanInternalClose {
-		return translate.Encode(l.GetName(), l)
-	}
-	for _, c := range l.GetFilterChains() {
-		for _, filter := range c.GetFilters() {
-			if m := new(hcmv3.HttpConnectionManager); filter.GetTypedConfig().UnmarshalTo(m) == nil {
-				m.DelayedCloseTimeout = nil
-				filter.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: translate.Pack(m)}
-			}
-		}
-	}
-	return translate.Encode(l.GetName(), l)
 }
 
 // Clusters returns the port's static clusters, for the bootstrap.
@@ -318,8 +292,6 @@ type ServedPolicy struct {
 	telemetry *serverTelemetry
 	// limited is true if Envoy enforces rate limits, and regional if the replicas count some of them.
 	limited, regional bool
-	// tappedAs is the address of the port's endpoint, if the Envoy can be tapped.
+	// tappedAs is the address of the port's endpoint, if the Envoy sends signals. Taps and refused plaintext callers have it.
 	tappedAs netip.AddrPort
-	// countsPlaintext is true if the callers that it refuses for lack of TLS are reported under that address.
-	countsPlaintext bool
 }

@@ -70,18 +70,18 @@ func Forbidding(message string) []*listenerv3.Filter {
 // Observer is the Envoy that records telemetry.
 type Observer struct {
 	Identity, Region string
-	// These are those of [translate.Client].
-	Signals, Saturation, CallerFaults bool
+	// Signals is [translate.Client.Signals].
+	Signals bool
 }
 
 // ObserverOf returns a client as an observer.
 func ObserverOf(c translate.Client) Observer {
-	return Observer{Identity: c.Identity, Region: c.Place.Region, Signals: c.Signals, Saturation: c.Saturation, CallerFaults: c.CallerFaults}
+	return Observer{Identity: c.Identity, Region: c.Place.Region, Signals: c.Signals}
 }
 
 // DialedFilters returns the filters for the connections to a port of a service, or nil if they need none besides a
-// plain TCP proxy. routes names the result of [Observer.DialedRoutes]. With patient, a TCP proxy leads to [AttemptsCluster].
-func (a Observer) DialedFilters(s *ir.Service, p catalog.Port, routes string, patient bool) []*listenerv3.Filter {
+// plain TCP proxy. routes names the result of [Observer.DialedRoutes]. A TCP proxy leads to [AttemptsCluster].
+func (a Observer) DialedFilters(s *ir.Service, p catalog.Port, routes string) []*listenerv3.Filter {
 	switch {
 	case s.CarriesHTTP(p):
 		m := ClientHTTPManager(routes)
@@ -95,10 +95,8 @@ func (a Observer) DialedFilters(s *ir.Service, p catalog.Port, routes string, pa
 		return NetworkFilters(m)
 	case s.Telemetry != nil && s.Telemetry.AccessLog != nil:
 		proxy := TCPProxy(s.Cluster(p))
-		if patient {
-			proxy.ClusterSpecifier = &tcpv3.TcpProxy_Cluster{Cluster: AttemptsCluster(s.Cluster(p))}
-			PauseBetweenAttempts(proxy)
-		}
+		proxy.ClusterSpecifier = &tcpv3.TcpProxy_Cluster{Cluster: AttemptsCluster(s.Cluster(p))}
+		PauseBetweenAttempts(proxy)
 		a.ofCalls(s).recordConnections(proxy)
 		a.CountConnections(proxy, s.Cluster(p), false)
 		return NetworkFilters(proxy)

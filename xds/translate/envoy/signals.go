@@ -65,7 +65,7 @@ func (a Observer) countRequests(m *hcmv3.HttpConnectionManager, target, endpoint
 	if !a.Signals {
 		return
 	}
-	counted := requestSeries{target: target, endpoint: endpoint, items: routeItem, callerFaults: a.CallerFaults}
+	counted := requestSeries{target: target, endpoint: endpoint, items: routeItem}
 	m.AccessLog = append(m.AccessLog, counted.logs(sharedScope(ir.SignalsScope, maxSeries))...)
 	a.tapCalls(m, target)
 }
@@ -73,7 +73,7 @@ func (a Observer) countRequests(m *hcmv3.HttpConnectionManager, target, endpoint
 // requestSeries has the format strings in which the series of requests differ. items follow the flags.
 type requestSeries struct {
 	target, endpoint, protocolPrefix, items string
-	atGateway, callerFaults                 bool
+	atGateway                               bool
 	// successesIf, unless nil, is a further condition for the log of successes.
 	successesIf *accesslogv3.AccessLogFilter
 }
@@ -90,7 +90,7 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 	// Only the responses that may be failures pay for finding their cause.
 	withCause := slices.Clone(fields)
 	withCause[len(fields)-1] += causeItems(s.atGateway)
-	if s.callerFaults && !s.atGateway {
+	if !s.atGateway {
 		withCause[len(fields)-1] += "," + ir.ClusterItem + "=" + ClusterAsTarget
 	}
 	reasons := ir.Reasons
@@ -102,10 +102,8 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 	succeeded := both(statusIs(accesslogv3.ComparisonFilter_LE, 399), failedInHeaders(false))
 	failed := either(statusIs(accesslogv3.ComparisonFilter_GE, 400), failedInHeaders(true))
 	unanswered := statusIs(accesslogv3.ComparisonFilter_LE, 199)
-	if s.callerFaults {
-		succeeded = both(succeeded, expired(false))
-		unanswered = either(unanswered, both(expired(true), failedInHeaders(false)))
-	}
+	succeeded = both(succeeded, expired(false))
+	unanswered = either(unanswered, both(expired(true), failedInHeaders(false)))
 	succeeded = both(responded, succeeded)
 	if s.successesIf != nil {
 		succeeded = both(s.successesIf, succeeded)
@@ -116,10 +114,6 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 		scopedLog(scope, unanswered, other),
 	}
 }
-
-// ExplainsConnections reports whether TCP proxies record why connections fail or are refused. Those of an Envoy with a bootstrap of
-// release 0.4.0 do not, because adding that would close all their connections when the replicas are upgraded.
-func (a Observer) ExplainsConnections() bool { return a.Signals && a.Saturation }
 
 // CountConnections makes a TCP proxy of the calling side record golden signals. It must get its other access logs
 // first. target is a format string for the name of the cluster whose statistics have the bytes. passesTLS says that
@@ -151,10 +145,6 @@ func (a Observer) CountConnections(proxy *tcpv3.TcpProxy, target string, passesT
 	// These flags say that Envoy has given up. UF would remain after an attempt that a later one made up for.
 	gaveUp := withFlags("URX", "UH", "UO", "NC", "NR", "DF")
 	proxy.AccessLog = append(proxy.AccessLog, statsLog(LogType(logdatav3.AccessLogType_TcpUpstreamConnected), opened))
-	if !a.ExplainsConnections() {
-		proxy.AccessLog = append(proxy.AccessLog, counterLog(gaveUp, series(ir.FailedConnections, fields)))
-		return
-	}
 	// A TCP proxy has no text for a timeout, nor for a server that closes during the handshake. Their durations differ.
 	failed := func(duration *accesslogv3.AccessLogFilter, withoutText signals.Cause) *accesslogv3.AccessLog {
 		stat := series(ir.FailedConnections, []string{target, endpointField, ",%RESPONSE_FLAGS%"})
@@ -254,7 +244,7 @@ func both(first, second *accesslogv3.AccessLogFilter) *accesslogv3.AccessLogFilt
 
 // GaugeBreaker makes Envoy send the gauges of a cluster with a circuit breaker, if they are needed. breaker may be nil.
 func (a Observer) GaugeBreaker(c *clusterv3.Cluster, breaker *traffic.CircuitBreaker) {
-	if limits := ir.LimitsOf(breaker); a.Saturation && limits.NeedGauges(c.GetName()) {
+	if limits := ir.LimitsOf(breaker); a.Signals && limits.NeedGauges(c.GetName()) {
 		c.AltStatName = cmp.Or(c.GetAltStatName(), c.GetName()) + limits.Suffix()
 	}
 }

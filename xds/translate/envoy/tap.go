@@ -27,16 +27,11 @@ func (a Observer) tapCalls(m *hcmv3.HttpConnectionManager, target string) {
 	if !strings.HasPrefix(target, "%") {
 		key = ir.TapKey(ir.ServiceOfTarget(target))
 	}
-	var details, upstream string
-	if a.CallerFaults {
-		const flags = "%RESPONSE_FLAGS%"
-		const items = "," + ir.UploadItem + "=%REQUEST_DURATION%," + ir.DeadlineItem + "=%REQ(" + ir.DeadlineHeader + "):10%"
-		details = strings.Replace(requestDetails(), flags, flags+items, 1)
-		upstream = "%UPSTREAM_HOST%"
-	}
+	const flags = "%RESPONSE_FLAGS%"
+	const items = "," + ir.UploadItem + "=%REQUEST_DURATION%," + ir.DeadlineItem + "=%REQ(" + ir.DeadlineHeader + "):10%"
 	m.AccessLog = append(m.AccessLog, tapLog(key, [ir.TapLines]string{
-		ir.TapDetails:  details,
-		ir.TapUpstream: upstream,
+		ir.TapDetails:  strings.Replace(requestDetails(), flags, flags+items, 1),
+		ir.TapUpstream: "%UPSTREAM_HOST%",
 		ir.TapTarget:   target,
 		ir.TapCluster:  ClusterAsTarget,
 		ir.TapEndpoint: endpointField,

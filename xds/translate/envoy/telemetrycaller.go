@@ -36,7 +36,7 @@ func IsObserved(name string) bool { return strings.HasPrefix(name, ir.ObservedPr
 
 // observes reports whether the Envoy sends its requests to a service through an internal listener.
 func (p *Proxy) observes(s *ir.Service) bool {
-	return s.Telemetry != nil && p.InternalListeners && p.Listen.IsValid()
+	return s.Telemetry != nil && p.Listen.IsValid()
 }
 
 // callerRecorder records the calls of the client to a service.
@@ -62,7 +62,7 @@ func (a *instance) observedListeners() (out []*translate.Resource) {
 		m.StatPrefix = "observed"
 		a.callerRecorder(s).recordRequests(m)
 		a.observer().CountRequests(m, s.Target())
-		out = append(out, a.proxy.encodeInternal(&listenerv3.Listener{
+		out = append(out, translate.Encode(observedName(&s.Config), &listenerv3.Listener{
 			Name: observedName(&s.Config), FilterChains: translate.Chain(m, nil), TrafficDirection: corev3.TrafficDirection_OUTBOUND,
 			ListenerSpecifier: &listenerv3.Listener_InternalListener{InternalListener: &listenerv3.Listener_InternalListenerConfig{}},
 		}))

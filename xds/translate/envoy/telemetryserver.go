@@ -24,7 +24,7 @@ const recordedIssuer, peerIssuer = "%FILTER_STATE(" + issuerKey + ":PLAIN)%", "%
 // serverTelemetry is what Envoy records on one port of [Proxy.Serve].
 type serverTelemetry struct {
 	recorder
-	// http is true if the port is declared to carry HTTP, and Envoy can pass that to the program.
+	// http is true if the port is declared to carry HTTP.
 	http bool
 }
 
@@ -34,9 +34,7 @@ func (a *instance) serverTelemetry(at netip.AddrPort) *serverTelemetry {
 	if settings == nil {
 		return nil
 	}
-	t := a.observer().ofServer(service, settings, ports)
-	t.http = t.http && a.proxy.InternalListeners
-	return t
+	return a.observer().ofServer(service, settings, ports)
 }
 
 func (a Observer) ofServer(service catalog.ServiceName, settings *traffic.TelemetrySettings, ports []access.Port) *serverTelemetry {
@@ -50,22 +48,21 @@ func (a Observer) ofServer(service catalog.ServiceName, settings *traffic.Teleme
 }
 
 // observe returns the filters of a chain with telemetry, or nil if there is nothing to record. The
-// filters are those that enforce the table, and caller is the format string of the caller's identity.
-func (s ServedPort) observe(t *serverTelemetry, filters []*listenerv3.Filter, table access.Table, caller string) []*listenerv3.Filter {
+// filters are those that enforce the class, whose caller the chain has matched already.
+func (s ServedPort) observe(t *serverTelemetry, filters []*listenerv3.Filter, class access.Class) []*listenerv3.Filter {
 	if t == nil || len(filters) == 0 {
 		return nil
 	}
 	r, last := t.recorder, len(filters)-1
 	r.fields = maps.Clone(r.fields)
-	r.fields["caller"], r.fields["caller_issuer"] = caller, recordedIssuer
-	if caller == peerCaller {
-		r.fields["caller_issuer"] = peerIssuer
-	}
+	r.fields["caller"] = recordedCaller
+	r.fields["caller_issuer"] = recordedIssuer
 	manager, proxy := &hcmv3.HttpConnectionManager{}, &tcpv3.TcpProxy{}
 	switch config := filters[last].GetTypedConfig(); {
 	case config.UnmarshalTo(manager) == nil:
 	case t.http:
-		manager = s.httpManager(table, caller)
+		class.Caller = ""
+		manager = s.httpManager(access.Table{class}, recordedCaller)
 	case r.AccessLog != nil && config.UnmarshalTo(proxy) == nil:
 		r.recordConnections(proxy)
 		return append(slices.Clone(filters[:last]), NetworkFilters(proxy)...)
@@ -75,23 +72,4 @@ func (s ServedPort) observe(t *serverTelemetry, filters []*listenerv3.Filter, ta
 	r.fields["source_region"] = "%REQ(" + sourceRegionHeader + "):63%"
 	r.recordRequests(manager)
 	return append(slices.Clone(filters[:last]), NetworkFilters(manager)...)
-}
-
-// observeClass is [ServedPort.observe] for a filter chain that has matched its caller already.
-func (s ServedPort) observeClass(t *serverTelemetry, filters []*listenerv3.Filter, class access.Class) []*listenerv3.Filter {
-	class.Caller = ""
-	return s.observe(t, filters, access.Table{class}, recordedCaller)
-}
-
-// observePublic adds telemetry to a public listener that connects to the program itself.
-func (s ServedPort) observePublic(public *listenerv3.Listener, policy ServedPolicy) {
-	filters := public.GetFilterChains()[0].GetFilters()
-	if policy.Callers == nil {
-		filters = s.observeClass(policy.telemetry, filters, policy.Table[0])
-	} else {
-		filters = s.observe(policy.telemetry, filters, policy.Table, peerCaller)
-	}
-	if filters != nil {
-		AddPreferredChain(public, filters)
-	}
 }

@@ -36,10 +36,8 @@ const (
 	// connection just as a request is sent. A new local connection costs little.
 	programIdleTimeout = time.Second
 	// programRetries is how often an idempotent request is repeated if the program closes its connection.
-	programRetries = 2
-	// idleTimeoutWithoutKeepalive frees the connections of vanished callers where nothing else does.
-	idleTimeoutWithoutKeepalive = 24 * time.Hour
-	InternalBufferKiB           = 64
+	programRetries    = 2
+	InternalBufferKiB = 64
 )
 
 // TCPKeepalive detects a dead peer on an idle connection after deadPeerTimeout.

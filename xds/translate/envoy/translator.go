@@ -34,7 +34,7 @@ func (t *Translator) Traits() translate.Traits {
 	return translate.Traits{
 		Wildcards:    true,
 		PushClusters: t.printed,
-		ReportsLoad:  t.proxy.LoadReports,
+		ReportsLoad:  t.printed,
 		TCPTargets:   slices.Collect(maps.Values(t.proxy.Forward)),
 		Ports:        len(t.proxy.Forward) + len(t.proxy.Serve),
 	}
@@ -64,18 +64,15 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 	}
 	switch {
 	case k == translate.EDS:
-		return translate.EndpointsFor(c, name, translate.EndpointsOptions{ReportsLoad: t.proxy.LoadReports})
+		return translate.EndpointsFor(c, name, translate.EndpointsOptions{ReportsLoad: t.printed})
 	case k == translate.CDS && name == ir.Wildcard:
-		return translate.Shared(clustersBuilder{ports: t.ports, zone: c.Zone, server: server, saturation: c.Saturation})
+		return translate.Shared(clustersBuilder{ports: t.ports, zone: c.Zone, server: server, signals: c.Signals})
 	case k == translate.CDS:
 		service, _ := ir.ParseTarget(name, c.Zone)
-		return translate.Shared(clusterBuilder{name: name, service: service, secrets: t.proxy.Secrets, saturation: c.Saturation})
+		return translate.Shared(clusterBuilder{name: name, service: service, secrets: t.proxy.Secrets, signals: c.Signals})
 	case k == translate.LDS && name == ir.Wildcard:
 		server.Identity = c.Identity // which its access logs name
-		return translate.Shared(listenersBuilder{
-			ports: t.ports, zone: c.Zone, region: c.Place.Region, server: server, signals: c.Signals, saturation: c.Saturation,
-			callerFaults: c.CallerFaults,
-		})
+		return translate.Shared(listenersBuilder{ports: t.ports, zone: c.Zone, region: c.Place.Region, server: server, signals: c.Signals})
 	case k == translate.RDS && name == HTTPName:
 		return translate.Shared(routesBuilder{ports: t.ports, caller: calling})
 	case k == translate.RDS && IsObserved(name):

@@ -109,8 +109,7 @@ func writePodFiles(env func(string) string, trustDomain, dir string, config func
 	if err := cli.WriteEnvoySecrets(dir, b.EnvoySecrets()); err != nil {
 		return err
 	}
-	document := bootstrap.RequireCurrentReplicas(config(b))
-	text, err := json.Marshal(bootstrap.LimitMemory(document, env(envoyprocess.MemoryLimitVariable)))
+	text, err := json.Marshal(bootstrap.LimitMemory(config(b), env(envoyprocess.MemoryLimitVariable)))
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ shop/web  west  20.0        1.0       5.0%        12.0ms
 
 3 rows with fewer requests are not shown.
 Callers are named only for region west. Connect to another region to see its callers.
-Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentiles, status classes or TLS.
+Proxyless gRPC clients report no percentiles, status classes or TLS.
 Not included: replica b does not answer
 Not included: region south is old
 `
@@ -75,7 +75,7 @@ func TestTopShowsGoldenSignalsWithin120Columns(t *testing.T) {
 SERVICE  CALLER         FROM        TO          OPEN  CONNECTS/S  FAILURES/S  SENT/S  RECEIVED/S  TLS
 shop/db  shop/checkout  eu-central  eu-central  8.0   2.0         0.5         1.0kB   25MB        all
 
-Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentiles, status classes or TLS.
+Proxyless gRPC clients report no percentiles, status classes or TLS.
 Not included: region south dropped 12.0 requests and connections a second at its limits, for any service
 Only load reports are included: region north is old
 `

@@ -291,9 +291,9 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	if r.GetLoadReportsOnly() {
 		notes = append(notes, "Only load reports know zones. They count each retry, and have no percentiles, status classes or TLS.")
 	} else if anyPartialStatuses {
-		notes = append(notes, "Percentiles, status classes and TLS leave out proxyless gRPC clients, and Envoys with an older bootstrap.")
+		notes = append(notes, "Percentiles, status classes and TLS leave out proxyless gRPC clients.")
 	} else if anyWithoutStatuses {
-		notes = append(notes, "Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentiles, status classes or TLS.")
+		notes = append(notes, "Proxyless gRPC clients report no percentiles, status classes or TLS.")
 	}
 	if len(notes)+len(v.closingNotes(r))+len(r.GetGaps())+len(r.GetDropped()) > 0 {
 		p.Gap()
