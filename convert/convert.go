@@ -1,11 +1,13 @@
 package convert
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
 
+	"github.com/federator/federator/internal/textfile"
 	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source/file"
 )
@@ -63,11 +65,9 @@ func (c *conversion) run(tool string, data []byte) ([]byte, error) {
 	if len(data) > file.MaxBytes {
 		return nil, fmt.Errorf("expected at most %d bytes, found %d: split the file", file.MaxBytes, len(data))
 	}
-	data, err := normalize(data)
+	data = bytes.ReplaceAll(textfile.Decode(data), []byte("\r\n"), []byte("\n"))
+	err := yamlfile.CheckSize(data)
 	if err != nil {
-		return nil, err
-	}
-	if err := yamlfile.CheckSize(data); err != nil {
 		return nil, err
 	}
 	if c.input, err = (&parser{fold: tool == "consul"}).parse(data); err != nil {
@@ -85,15 +85,6 @@ func (c *conversion) run(tool string, data []byte) ([]byte, error) {
 		return c.renderRegistrations()
 	}
 	return c.render()
-}
-
-// normalize removes byte order marks, which concatenated files have at the start of any
-// line, and converts Windows line ends.
-func normalize(data []byte) ([]byte, error) {
-	if problem := yamlfile.Unreadable(data); problem != "" {
-		return nil, errors.New(problem)
-	}
-	return []byte(strings.NewReplacer("\r\n", "\n", "\ufeff", "").Replace(string(data))), nil
 }
 
 // errorAt returns an error that names the line of a value.

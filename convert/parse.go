@@ -40,24 +40,11 @@ func (p *parser) parse(data []byte) (root *value, err error) {
 		if root, yamlErr := p.yaml(data); yamlErr == nil { // flow style, or JSON with trailing commas
 			return root, nil
 		}
+		return nil, err
 	case p.fold:
-		root, err = p.hcl(data)
-	default:
-		root, err = p.yaml(data)
-		return root, withCause(err, data)
+		return p.hcl(data)
 	}
-	return root, withCause(err, bytes.ReplaceAll(data, []byte("\t"), []byte(" "))) // only YAML forbids tabs
-}
-
-// withCause adds a likely cause that is hard to see, such as a no-break space, to a syntax error.
-func withCause(err error, data []byte) error {
-	if err == nil {
-		return nil
-	}
-	if causes := yamlfile.Explained(data, nil); len(causes) > 0 {
-		return fmt.Errorf("%w; line %d: %s", err, causes[0].Line, causes[0].Reason)
-	}
-	return err
+	return p.yaml(data)
 }
 
 // add appends a child to a list or an object.
@@ -143,20 +130,17 @@ func (p *parser) jsonValue(r *jsonReader, parent *value, key string) error {
 }
 
 func (p *parser) yaml(data []byte) (*value, error) {
-	decoder := yamlfile.NewDecoder(data)
+	documents, err := yamlfile.Parse(data)
+	if err != nil {
+		return nil, err
+	}
 	root := &value{shape: listShape}
-	for {
-		document, err := decoder.Next()
-		if errors.Is(err, io.EOF) {
-			return root, nil
-		}
-		if err == nil && len(document.Content) > 0 {
-			err = p.yamlValue(document.Content[0], root, "", document.Content[0].Line)
-		}
-		if err != nil {
+	for _, document := range documents {
+		if err := p.yamlValue(document, root, "", document.Line); err != nil {
 			return nil, err
 		}
 	}
+	return root, nil
 }
 
 func (p *parser) yamlValue(n *yaml.Node, parent *value, key string, line int) error {

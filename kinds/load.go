@@ -1,14 +1,10 @@
 package kinds
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -72,7 +68,6 @@ type Loader struct {
 type input struct {
 	*Loader
 	path     string
-	data     []byte
 	readFile file.ReadFile
 	mistakes []yamlfile.Mistake
 	// skipGateways is true if the objects for Gateways are left to Kubernetes.
@@ -82,8 +77,8 @@ type input struct {
 // Load adds the objects of a file. readFile reads the files that it refers to, such as the caFile
 // of a health check.
 func (l *Loader) Load(path string, data []byte, readFile file.ReadFile) {
-	in := input{Loader: l, path: path, data: yamlfile.UnescapeSlashes(data), readFile: readFile}
-	roots := in.parse()
+	in := input{Loader: l, path: path, readFile: readFile}
+	roots := in.parse(data)
 	in.skipGateways = l.SkipOthers && !slices.ContainsFunc(roots, hasOwnGateway)
 	for _, root := range roots {
 		if len(in.mistakes) >= maxErrors {
@@ -95,9 +90,6 @@ func (l *Loader) Load(path string, data []byte, readFile file.ReadFile) {
 			in.documentOrList(root)
 		}
 	}
-	if len(in.mistakes) > 0 && len(roots) > 0 {
-		in.mistakes = yamlfile.Explained(data, in.mistakes)
-	}
 	for _, m := range in.mistakes {
 		l.Errors = append(l.Errors, Problem{path, m.Line, m.Reason})
 	}
@@ -107,43 +99,15 @@ func (in *input) fail(line int, format string, args ...any) {
 	in.mistakes = append(in.mistakes, yamlfile.Mistake{Line: line, Reason: fmt.Sprintf(format, args...)})
 }
 
-var syntaxError = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
-
 // parse returns the documents that are not empty, or none if the file is not valid YAML.
-func (in *input) parse() (roots []*yaml.Node) {
-	if len(in.data) > MaxBytes {
+func (in *input) parse(data []byte) []*yaml.Node {
+	if len(data) > MaxBytes {
 		in.fail(0, "the file is larger than %d bytes; split it", MaxBytes)
 		return nil
 	}
-	for decoder := yamlfile.NewDecoder(in.data); ; {
-		switch doc, err := decoder.Next(); {
-		case errors.Is(err, io.EOF):
-			return roots
-		case err != nil:
-			in.notYAML(err)
-			return nil
-		case len(doc.Content) == 1 && !yamlfile.IsNull(doc.Content[0]):
-			roots = append(roots, doc.Content[0])
-		}
-	}
-}
-
-func (in *input) notYAML(err error) {
-	if refused, ok := errors.AsType[*yamlfile.Error](err); ok {
-		in.fail(refused.Line, "%s", refused.Reason)
-		return
-	}
-	readable := bytes.HasPrefix(in.data, []byte("\xff\xfe")) || bytes.HasPrefix(in.data, []byte("\xfe\xff")) // UTF-16
-	if in.mistakes = yamlfile.Explained(in.data, nil); len(in.mistakes) > 0 && !readable {
-		return
-	}
-	in.mistakes = nil
-	line, text := 0, err.Error()
-	if m := syntaxError.FindStringSubmatch(text); m != nil {
-		line, _ = strconv.Atoi(m[1]) // 0 if the parser names no line
-		text = text[len(m[0]):]
-	}
-	in.fail(line, "not valid YAML: %s", text)
+	roots, err := yamlfile.Parse(data)
+	in.mistakes, _ = errors.AsType[yamlfile.Mistakes](err)
+	return roots
 }
 
 // documentOrList also accepts the lists that "kubectl get" and "federator get -o json" print.

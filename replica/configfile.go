@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"reflect"
 	"strings"
@@ -38,13 +37,17 @@ func LoadConfig(path string) (Config, error) {
 // ParseConfig is like [LoadConfig] for the contents of a file. It uses path only in errors.
 func ParseConfig(path string, b []byte) (Config, error) {
 	var c Config
-	root, err := onlyDocument(b)
-	if err != nil {
+	roots, err := yamlfile.Parse(b)
+	switch {
+	case err != nil:
 		return c, fmt.Errorf("config file %s: %w", path, err)
-	}
-	if root == nil {
+	case len(roots) == 0:
 		return c, nil
+	case len(roots) > 1:
+		return c, fmt.Errorf("config file %s: line %d: expected one YAML document, found a second; "+
+			"remove the --- before it, and merge any repeated keys", path, roots[1].Line)
 	}
+	root := roots[0]
 	if err := yaml.UnmarshalStrict(b, &c); err == nil && !reflect.ValueOf(c).IsZero() { // it reads only the first document
 		return c, nil
 	}
@@ -55,28 +58,6 @@ func ParseConfig(path string, b []byte) (Config, error) {
 		err = mistakes
 	}
 	return c, fmt.Errorf("config file %s: %w; the fields are listed in docs/configuration.md", path, err)
-}
-
-// onlyDocument returns the one document of a file that is not empty, or nil if there is none.
-func onlyDocument(b []byte) (root *yamlnode.Node, err error) {
-	for decoder := yamlfile.NewDecoder(yamlfile.UnescapeSlashes(b)); ; {
-		document, err := decoder.Next()
-		switch {
-		case errors.Is(err, io.EOF):
-			return root, nil
-		case err != nil:
-			if causes := yamlfile.Explained(b, nil); len(causes) > 0 {
-				return nil, yamlfile.Mistakes(causes)
-			}
-			return nil, err
-		case yamlfile.IsNull(document.Content[0]):
-		case root != nil:
-			return nil, fmt.Errorf("line %d: expected one YAML document, found a second; remove the --- before it, and merge any repeated keys",
-				document.Content[0].Line)
-		default:
-			root = document.Content[0]
-		}
-	}
 }
 
 // decodeConfig decodes as Kubernetes does, because parts of the configuration are Kubernetes' types.

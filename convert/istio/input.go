@@ -1,11 +1,8 @@
 package istio
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -69,28 +66,16 @@ func (c *conversion) read(files []File) error {
 }
 
 func (c *conversion) readFile(f File) error {
-	// Concatenated files have a byte order mark at the start of any line.
-	data := bytes.ReplaceAll(f.Data, []byte("\n\ufeff"), []byte("\n"))
-	for decoder := yamlfile.NewDecoder(yamlfile.UnescapeSlashes(data)); ; {
-		document, err := decoder.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil && len(document.Content) > 0 {
-			err = c.readDocument(f.Name, document.Content[0], "", "")
-		}
-		if err != nil {
-			return explain(err, data)
+	documents, err := yamlfile.Parse(f.Data)
+	if err != nil {
+		return err
+	}
+	for _, document := range documents {
+		if err := c.readDocument(f.Name, document, "", ""); err != nil {
+			return err
 		}
 	}
-}
-
-// explain adds a likely cause that is hard to see.
-func explain(err error, data []byte) error {
-	if causes := yamlfile.Explained(data, nil); len(causes) > 0 {
-		return fmt.Errorf("%w; line %d: %s", err, causes[0].Line, causes[0].Reason)
-	}
-	return err
+	return nil
 }
 
 // readDocument reads an object or a list. The items of a list may leave their version and kind to it.

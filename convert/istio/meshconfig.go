@@ -79,13 +79,16 @@ func (c *conversion) parseEmbedded(n *node) *node {
 	if n.isEmpty() {
 		return nil
 	}
-	document, err := yamlfile.NewDecoder([]byte(n.scalar)).Next()
-	if err == nil && len(document.Content) > 0 {
+	documents, err := yamlfile.Parse([]byte(n.scalar))
+	if err == nil && len(documents) == 0 {
+		return nil
+	}
+	if err == nil {
 		n.scalar = ""
-		err = n.fill(document.Content[0], n.line, 0)
+		err = n.fill(documents[0], n.line, 0)
 	}
 	if err != nil {
-		c.report(n, "not converted, because it is not valid YAML: %v", err)
+		c.report(n, "not converted, because it cannot be read: %v", err)
 		return nil
 	}
 	return n

@@ -6,7 +6,6 @@
 package clientcert
 
 import (
-	"bytes"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -26,6 +25,7 @@ import (
 
 	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/textfile"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -116,8 +116,7 @@ func sdsFile(name, dir string) ([]byte, error) {
 
 // normalize returns a matching pair without the other text that files often have, such as a byte order mark.
 func normalize(chain, key []byte) (plainChain, plainKey []byte, err error) {
-	const byteOrderMark = "\ufeff"
-	pair, err := tls.X509KeyPair(bytes.TrimPrefix(chain, []byte(byteOrderMark)), bytes.TrimPrefix(key, []byte(byteOrderMark)))
+	pair, err := tls.X509KeyPair(textfile.Decode(chain), textfile.Decode(key))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/textfile"
 )
 
 // maxCredentials limits the file of credentials, and each file that it names.
@@ -133,7 +134,7 @@ func (a *authenticator) RoundTrip(r *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, fmt.Errorf("bearerTokenFile: %w", err)
 		}
-		token = string(text)
+		token = string(textfile.Decode(text))
 	}
 	r, token = r.Clone(r.Context()), strings.TrimSpace(token)
 	for name, value := range s.Headers {
@@ -170,7 +171,7 @@ func (s *alarmServer) transport(plain *http.Transport) (*http.Transport, error) 
 			return nil, fmt.Errorf("caFile: %w", err)
 		}
 		own.TLSClientConfig.RootCAs = x509.NewCertPool()
-		if !own.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
+		if !own.TLSClientConfig.RootCAs.AppendCertsFromPEM(textfile.Decode(text)) {
 			return nil, fmt.Errorf("caFile %s: expected certificates in PEM, found none", s.CAFile)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/textfile"
 )
 
 // addressField matches the address fields of replica.json, including likely misspellings.
@@ -16,6 +17,7 @@ var addressField = regexp.MustCompile(`(?i)"((peer|gossip|dns)[_-]?ad\w*)"\s*:\s
 // here, where the line is still known. Other unknown fields are ignored, because a newer build
 // may have written them.
 func decodeReplicaInfo(text []byte, info *ReplicaInfo) error {
+	text = textfile.Decode(text)
 	if err := files.DecodeJSON(text, info); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/lazyregexp"
+	"github.com/federator/federator/internal/textfile"
 )
 
 const (
@@ -53,11 +54,8 @@ func unquoted(key []byte) []byte {
 // DigestsOfFile returns the digest of each consumer's key in a file with lines of the form CONSUMER=KEY. Its errors
 // quote nothing from the file.
 func DigestsOfFile(data []byte) (map[string]string, error) {
-	if bytes.IndexByte(data, 0) >= 0 {
-		return nil, errors.New("expected text in UTF-8, found UTF-16 or binary data; save the file as UTF-8")
-	}
 	digests := map[string]string{}
-	for i, line := range strings.Split(lineEnds.Replace(strings.TrimPrefix(string(data), "\ufeff")), "\n") {
+	for i, line := range strings.Split(lineEnds.Replace(string(textfile.Decode(data))), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue

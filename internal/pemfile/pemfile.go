@@ -3,11 +3,9 @@
 package pemfile
 
 import (
-	"bytes"
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -15,33 +13,20 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf16"
+
+	"github.com/federator/federator/internal/textfile"
 )
 
-// block is more lenient than encoding/pem, which skips a block that is indented, follows a byte order
-// mark, or begins on the line where another ends: all of that is what cat and mail make of them.
+// block is more lenient than encoding/pem, which skips a block that is indented, or begins on the line where
+// another ends. That is what cat and mail make of them.
 var block = regexp.MustCompile(`-----BEGIN ([A-Z0-9 #]+)-----([^-]*)(-----END )?`)
-
-// Text returns the content of a file as UTF-8 without a byte order mark. PowerShell writes UTF-16.
-func Text(file []byte) []byte {
-	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
-		if rest, ok := bytes.CutPrefix(file, []byte(mark)); ok {
-			units := make([]uint16, len(rest)/2)
-			for i := range units {
-				units[i] = order.Uint16(rest[2*i:])
-			}
-			return []byte(string(utf16.Decode(units)))
-		}
-	}
-	return bytes.TrimPrefix(file, []byte("\ufeff"))
-}
 
 // blocks returns the DER of each block of a file, which must all be of the kinds. A file of DER is one block.
 func blocks(file []byte, kinds ...string) (ders [][]byte, err error) {
 	if rest, err := asn1.Unmarshal(file, &asn1.RawValue{}); err == nil && len(rest) == 0 {
 		return [][]byte{file}, nil
 	}
-	for i, m := range block.FindAllSubmatch(Text(file), -1) {
+	for i, m := range block.FindAllSubmatch(textfile.Decode(file), -1) {
 		if !slices.Contains(kinds, string(m[1])) {
 			return nil, fmt.Errorf("block %d: expected %s, found %.40s", i+1, kinds[0], m[1])
 		}

@@ -59,7 +59,7 @@ func (e *expander) expand(n *yaml.Node) (size, error) {
 func (e *expander) replaceAlias(n *yaml.Node) (size, error) {
 	total, complete := e.anchors[n.Alias]
 	if !complete {
-		return size{}, &Error{n.Line, fmt.Sprintf("the alias *%.100s is inside its own anchor; write the value out", n.Value)}
+		return size{}, refusal(n.Line, fmt.Sprintf("the alias *%.100s is inside its own anchor; write the value out", n.Value))
 	}
 	line, column := n.Line, n.Column
 	*n = *n.Alias
@@ -75,7 +75,7 @@ func (e *expander) charge(n *yaml.Node, more size) error {
 	e.added.add(more)
 	if e.added.values > MaxAliasedValues || e.added.bytes > MaxAliasedBytes {
 		const reason = "the aliases of the file expand to more than %d values or %d bytes; split the file, or write the values out"
-		return &Error{n.Line, fmt.Sprintf(reason, MaxAliasedValues, MaxAliasedBytes)}
+		return refusal(n.Line, fmt.Sprintf(reason, MaxAliasedValues, MaxAliasedBytes))
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (e *expander) merge(n *yaml.Node) error {
 			continue
 		}
 		if at >= 0 {
-			return &Error{n.Content[i].Line, `the merge key "<<" is repeated; list the aliases, as in <<: [*a, *b]`}
+			return refusal(n.Content[i].Line, `the merge key "<<" is repeated; list the aliases, as in <<: [*a, *b]`)
 		}
 		at = i
 	}
@@ -111,7 +111,7 @@ func (e *expander) merge(n *yaml.Node) error {
 	markKeys(taken, n)
 	for _, source := range sources {
 		if source.Kind != yaml.MappingNode {
-			return &Error{source.Line, `the merge key "<<" requires key: value pairs, or a list of those`}
+			return refusal(source.Line, `the merge key "<<" requires key: value pairs, or a list of those`)
 		}
 		for i := 0; i < len(source.Content); i += 2 {
 			if !taken[source.Content[i].Value] {

@@ -1,7 +1,7 @@
 // Package yamlfile reads the YAML and JSON files of users, strictly and in bounded memory. It does no I/O.
 //
-// A [Decoder] parses a file into nodes. The YAML library builds a node of about 200 bytes for every value before its caller can
-// refuse one, and it leaves aliases and merge keys to the caller. So a Decoder refuses a file with too many values before it
+// [Parse] turns a file into nodes. The YAML library builds a node of about 200 bytes for every value before its caller can
+// refuse one, and it leaves aliases and merge keys to the caller. So Parse refuses a file with too many values before it
 // parses it, and expands aliases and merge keys up to a limit.
 //
 // A [Reader] converts nodes into values. Unknown and repeated keys are errors, and all errors of a file are reported together,

@@ -3,7 +3,6 @@ package yamlfile
 import (
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"slices"
 
@@ -57,34 +56,19 @@ func Documents[T any](data []byte, form Form[T]) ([]Named[T], error) {
 	if len(data) > MaxBytes {
 		return nil, fmt.Errorf("%s: expected at most %d bytes, found %d: split the file", form.Many, MaxBytes, len(data))
 	}
+	roots, err := Parse(data)
+	if err != nil {
+		return nil, err
+	}
 	f := file[T]{form: form, seen: make(map[string]int)}
-	decoder := NewDecoder(UnescapeSlashes(data))
-	for n := 0; ; n++ {
-		doc, err := decoder.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if refused, ok := errors.AsType[*Error](err); ok {
-			f.fail(refused.Line, refused.Reason)
-			return nil, Mistakes(f.mistakes)
-		}
-		if err != nil {
-			known := len(f.mistakes)
-			if f.mistakes = Explained(data, f.mistakes); len(f.mistakes) == known {
-				f.fail(0, fmt.Sprintf("%s: expected YAML: %v", form.Many, err))
-			}
-			return nil, Mistakes(f.mistakes)
-		}
+	for n, root := range roots {
 		if n == MaxDocuments {
-			f.fail(doc.Line, fmt.Sprintf("expected at most %d documents: split the file", MaxDocuments))
+			f.fail(root.Line, fmt.Sprintf("expected at most %d documents: split the file", MaxDocuments))
 			break
 		}
-		if len(doc.Content) == 1 && !IsNull(doc.Content[0]) {
-			f.document(doc.Content[0])
-		}
+		f.document(root)
 	}
 	if len(f.mistakes) > 0 {
-		f.mistakes = Explained(data, f.mistakes)
 		return nil, Mistakes(f.mistakes)
 	}
 	if len(f.read) == 0 {

@@ -13,7 +13,7 @@ const (
 	bytesPerMark = 4
 )
 
-// CheckSize returns an [*Error] if a file has many more values than a valid file of its size.
+// CheckSize returns a [Mistakes] if a file has many more values than a valid file of its size.
 //
 // It does not parse the file, but counts marks: the punctuation without which no value or comment
 // can begin. It also counts such punctuation in strings, which is too rare to reach a limit.
@@ -39,15 +39,14 @@ func CheckSize(data []byte) error {
 	}
 	switch most := max(freeMarks, len(data)/bytesPerMark); {
 	case plainItems > MaxPlainItems:
-		return &Error{Reason: fmt.Sprintf("the file has about %d list items, and the limit is %d; split it", plainItems, MaxPlainItems)}
+		return refusal(0, fmt.Sprintf("the file has about %d list items, and the limit is %d; split it", plainItems, MaxPlainItems))
 	case marks > most:
-		return &Error{Reason: fmt.Sprintf("the file has about %d values, and the limit for its size is %d; split it", marks, most)}
+		return refusal(0, fmt.Sprintf("the file has about %d values, and the limit for its size is %d; split it", marks, most))
 	}
 	return nil
 }
 
-// endsWord reports whether white space may follow the byte at i. That includes the line breaks of
-// Unicode and the zero bytes of UTF-16.
+// endsWord reports whether white space may follow the byte at i. That includes the line breaks of Unicode.
 func endsWord(data []byte, i int) bool {
 	return i+1 == len(data) || data[i+1] <= ' ' || data[i+1] > '~'
 }

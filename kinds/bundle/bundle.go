@@ -20,6 +20,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/federator/federator/internal/pemfile"
+	"github.com/federator/federator/internal/textfile"
 )
 
 const (
@@ -136,7 +137,7 @@ func Parse(file []byte) (b Bundle, err error) {
 	if len(file) > MaxDocument {
 		return b, fmt.Errorf("expected a bundle of at most %d bytes, found more", MaxDocument)
 	}
-	if text := bytes.TrimSpace(pemfile.Text(file)); bytes.HasPrefix(text, []byte("{")) {
+	if text := bytes.TrimSpace(textfile.Decode(file)); bytes.HasPrefix(text, []byte("{")) {
 		err = b.UnmarshalJSON(text)
 		return b, err
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/pemfile"
+	"github.com/federator/federator/internal/textfile"
 )
 
 // timestampSlack allows for file systems whose timestamps lag behind the clock by a tick of the kernel.
@@ -55,7 +55,7 @@ func (t *ttl) check(now time.Time) error {
 	}
 	// A file that cannot be read, such as one that only its owner may read, still renews the check.
 	content, _ := files.Read(t.path, maxTTLFile)
-	if text := strings.TrimSpace(string(pemfile.Text(content))); strings.HasPrefix(strings.ToLower(text), "fail") {
+	if text := strings.TrimSpace(string(textfile.Decode(content))); strings.HasPrefix(strings.ToLower(text), "fail") {
 		return fmt.Errorf("the program reports %.200q", text)
 	}
 	return nil

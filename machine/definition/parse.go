@@ -3,7 +3,6 @@ package definition
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/pemfile"
 	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/source/file"
@@ -33,46 +31,26 @@ type Options struct {
 }
 
 // Parse reads a registration file: one or more YAML documents, or JSON. A document is a service or a list of
-// services. The error is a [yamlfile.Mistakes], unless the file is too big, empty or not text.
+// services. The error is a [yamlfile.Mistakes], unless the file is too big or empty.
 func Parse(data []byte, o Options) ([]Service, error) {
 	if len(data) > MaxBytes {
 		return nil, fmt.Errorf("expected at most %d bytes, found more; split the file", MaxBytes)
 	}
-	data = pemfile.Text(data)
-	if problem := yamlfile.Unreadable(data); problem != "" {
-		return nil, errors.New(problem)
+	documents, err := yamlfile.Parse(data)
+	if err != nil {
+		return nil, err
 	}
 	r := newReader(o)
-	decoder := yamlfile.NewDecoder(yamlfile.UnescapeSlashes(data))
-	for {
-		doc, err := decoder.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, notYAML(data, err)
-		}
-		if len(doc.Content) == 1 && !yamlfile.IsNull(doc.Content[0]) {
-			r.document(doc.Content[0])
-		}
+	for _, document := range documents {
+		r.document(document)
 	}
 	switch {
 	case !r.OK():
-		return nil, yamlfile.Mistakes(yamlfile.Explained(data, r.Mistakes()))
+		return nil, yamlfile.Mistakes(r.Mistakes())
 	case len(r.services) == 0:
 		return nil, errors.New(`the file is empty; expected "service:" and "ports:". To withdraw its services, delete the file`)
 	}
 	return r.services, nil
-}
-
-func notYAML(data []byte, err error) error {
-	if refused, ok := errors.AsType[*yamlfile.Error](err); ok {
-		return yamlfile.Mistakes{{Line: refused.Line, Reason: refused.Reason}}
-	}
-	if causes := yamlfile.Explained(data, nil); len(causes) > 0 {
-		return yamlfile.Mistakes(causes)
-	}
-	return yamlfile.Mistakes{{Reason: "not valid YAML: " + strings.TrimPrefix(err.Error(), "yaml: ")}}
 }
 
 // reader collects the services and the mistakes of one file.

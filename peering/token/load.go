@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/federator/federator/internal/pemfile"
+	"github.com/federator/federator/internal/textfile"
 )
 
 // Load reads a token from a command-line argument, which is the token itself, "-" for standard input, or a file path. Errors
@@ -45,5 +45,5 @@ func Read(r io.Reader) (Token, error) {
 	if err != nil {
 		return Token{}, fmt.Errorf("read the token: %w", err)
 	}
-	return Parse(string(pemfile.Text(b)))
+	return Parse(string(textfile.Decode(b)))
 }

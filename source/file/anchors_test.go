@@ -34,23 +34,11 @@ clients: [{prefix: 10.0.0.0/8, zone: *zone}]
 		"an extension without an alias": "x-note: text\n" + written,
 		"empty documents":               "---\n# Source: services.yaml\n---\n" + written + "---\n",
 	} {
-		whole, wholeErr := parse([]byte(text), "c", noOtherFile)
-		inParts, partsErr := Parse([]byte(text), "c")
-		cached, sets, cacheErr := new(serviceCache).parse([]byte(text), "c", noOtherFile)
-		if wholeErr != nil || partsErr != nil || cacheErr != nil {
-			t.Errorf("%s: found %v, %v and %v", name, wholeErr, partsErr, cacheErr)
-			continue
+		got, err := parse([]byte(text), "c", noOtherFile)
+		if err != nil || fmt.Sprint(got.Services) != fmt.Sprint(want) {
+			t.Errorf("%s: expected %v, found %v, %v", name, want, got.Services, err)
 		}
-		cached.Sets = nil
-		for _, set := range sets {
-			cached.Sets = append(cached.Sets, *set)
-		}
-		for _, got := range []Services{whole.Services, inParts, cached.Services} {
-			if fmt.Sprint(got) != fmt.Sprint(want) {
-				t.Errorf("%s: expected %v, found %v", name, want, got)
-			}
-		}
-		if !cached.endsWithClients {
+		if !got.endsWithClients {
 			t.Errorf("%s: expected the file to end with its clients", name)
 		}
 	}

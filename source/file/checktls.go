@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/textfile"
 	"github.com/federator/federator/internal/yamlfile"
 )
 
@@ -91,7 +92,6 @@ type authorities struct {
 
 // caFile returns the certificates of a file, which many services may name.
 func (r *reader) caFile(path string) (string, error) {
-	r.lastCAFile = path
 	known, ok := r.authorities[path]
 	if !ok && len(r.authorities) >= maxNamedFiles {
 		return "", fmt.Errorf("caFile %q: expected at most %d different files; combine interchangeable CAs into one file", yamlfile.Clip(path), maxNamedFiles)
@@ -113,7 +113,7 @@ func (r *reader) caFile(path string) (string, error) {
 // never published.
 func certificates(data []byte) (string, error) {
 	var out bytes.Buffer
-	for rest := data; ; {
+	for rest := textfile.Decode(data); ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
 			break

@@ -32,22 +32,6 @@ func TestAFileOfAnotherToolIsRecognisedByName(t *testing.T) {
 	}
 }
 
-func TestWhatNobodySeesIsNamedAsTheCause(t *testing.T) {
-	for name, tt := range map[string]struct{ file, want string }{
-		"tab":            {"services:\n- name: shop/a\n\theadless: true\n", "line 3: indented with a tab"},
-		"no-break space": {"services:\n- name: shop/a\n\u00a0 headless: true\n", "line 3: a no-break space"},
-		"fence":          {"```yaml\nservices: []\n```\n", "line 1: a Markdown fence"},
-		"merge conflict": {"services:\n<<<<<<< HEAD\n- name: shop/a\n", "line 2: the mark of a merge conflict"},
-		"template":       {"services:\n- name: {{ .Name }}\n", "line 2: a template that was not filled in"},
-		"web page":       {"<!DOCTYPE html>\n<html><body class=\"a\">b: c</body></html>\n", "line 1: this is a web page"},
-		"Latin-1":        {"# f\xfcr uns\nservices: []\n", "line 1: byte 0xfc is not UTF-8: save the file as UTF-8"},
-	} {
-		if _, err := Parse([]byte(tt.file), "c"); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: expected %s, found %v", name, tt.want, err)
-		}
-	}
-}
-
 func TestWhatPeopleWriteInAnotherWayIsTaken(t *testing.T) {
 	s, err := Parse([]byte("\ufeffservices:\r\n- name: shop/a\r\n  headless: \"false\"\r\n  ports: [{port: \"53\", protocol: udp}]\r\n"), "c")
 	if err != nil || len(s.Sets) != 1 || s.Sets[0].Ports[0] != (catalog.Port{Protocol: catalog.UDP, Number: 53}) {

@@ -5,16 +5,18 @@ import (
 	"crypto/sha256"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/yamlfile"
+	"github.com/federator/federator/internal/textfile"
 	"github.com/federator/federator/source"
 )
 
 // judgement is the result of parsing one version of a services file.
 type judgement struct {
-	digest fingerprint
+	digest [32]byte
 	err    error
 	silent bool
 	sets   []*catalog.EndpointSet
+	// unshared counts the endpoints of the sets, until [Source.share] has replaced them with the published ones.
+	unshared int
 	// prefixes are the networks of clients.
 	prefixes []catalog.ClientPrefix
 	// last is the final service of the file, if its last line may be truncated: "10.1.0.1" may
@@ -25,17 +27,21 @@ type judgement struct {
 	named map[string][32]byte
 }
 
-func (j *judgement) empty() bool { return j.digest == fingerprint{} }
+func (j *judgement) empty() bool { return j.digest == [32]byte{} }
 
-func judge(cache *serviceCache, data []byte, digest fingerprint, cluster string, read ReadFile) judgement {
+func judge(data []byte, digest [32]byte, cluster string, read ReadFile) judgement {
 	named := map[string][32]byte{}
-	c, sets, err := cache.parse(yamlfile.UnescapeSlashes(data), cluster, func(path string) ([]byte, error) {
+	c, err := parse(data, cluster, func(path string) ([]byte, error) {
 		content, err := read(path)
 		named[path] = sha256.Sum256(content)
 		return content, err
 	})
-	j := judgement{digest: digest, err: err, silent: c.Silent, sets: sets, prefixes: c.Prefixes, named: named}
-	if n := len(data); n > 0 && !bytes.ContainsRune([]byte("\n]}\"'"), rune(data[n-1])) {
+	j := judgement{digest: digest, err: err, silent: c.Silent, prefixes: c.Prefixes, named: named}
+	for _, set := range c.Sets {
+		j.sets = append(j.sets, &set) // a copy, so that one set does not keep all others in memory
+		j.unshared += len(set.Endpoints)
+	}
+	if text := textfile.Decode(data); len(text) > 0 && !bytes.ContainsRune([]byte("\n]}\"'"), rune(text[len(text)-1])) {
 		j.last, j.cutPrefix = c.lastService, c.endsWithClients
 	}
 	return j

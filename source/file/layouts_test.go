@@ -3,13 +3,17 @@ package file
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // exampleServices returns services of ten endpoints each.
@@ -62,108 +66,68 @@ func layouts() []fileLayout {
 			return slices.Concat([]byte("\ufeff"), bytes.ReplaceAll(write(services), []byte("\n"), []byte("\r\n")))
 		}
 	}
+	utf16 := func(write func([]any) []byte) func([]any) []byte {
+		return func(services []any) []byte {
+			return must.Get(unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().Bytes(write(services)))
+		}
+	}
 	return []fileLayout{
 		{"block", block},
 		{"block-bom-crlf", windows(block)},
+		{"block-utf16", utf16(windows(block))},
 		{"flow-items", flow("# généré\n---\nservices:\n- ", " # comment\n- ", "\nclients: [{prefix: 10.0.0.0/8}]\n")},
 		{"flow-list", flow("services: [\n  ", ",\n  ", ",\n]\n")},
 		{"json", asJSON("")},
 		{"json-indented", asJSON("  ")},
 		{"json-tabs-bom-crlf", windows(asJSON("\t"))},
+		{"json-utf16", utf16(windows(asJSON("\t")))},
 	}
 }
 
-// invalidEdits break the last of the example services.
-func invalidEdits() map[string]func([]byte) []byte {
-	last := func(old, next string) func([]byte) []byte {
-		return func(data []byte) []byte {
-			at := bytes.LastIndex(data, []byte(old))
-			return slices.Concat(data[:at], []byte(next), data[at+len(old):])
+func TestParseReadsEveryLayout(t *testing.T) {
+	services := exampleServices(3)
+	want := must.Get(Parse(layouts()[0].write(services), "c")).Sets
+	if len(want) != 3 || want[2].Endpoints[9].ID != "10.0.2.10" {
+		t.Fatalf("expected three services of ten endpoints, found %v", want)
+	}
+	broken := append(exampleServices(3), map[string]any{"name": "shop/last", "headles": true})
+	for _, l := range layouts() {
+		if got, err := Parse(l.write(services), "c"); err != nil || !reflect.DeepEqual(got.Sets, want) {
+			t.Errorf("%s: found %v, %v", l.name, got.Sets, err)
+		}
+		if _, err := Parse(l.write(broken), "c"); err == nil || !strings.Contains(err.Error(), "services[3].headles: unknown field") {
+			t.Errorf("%s: expected the unknown field, found %v", l.name, err)
 		}
 	}
-	return map[string]func([]byte) []byte{
-		"a wrong address":  last(".10", ".1000"),
-		"an unknown field": last("address", "adress"),
-		"a syntax error":   last("80", `"80`),
-		"a repeated name": func(data []byte) []byte {
-			at := bytes.LastIndex(data, []byte("shop/s"))
-			return slices.Concat(data[:at], []byte("shop/s00000"), data[at+len("shop/s00000"):])
-		},
+}
+
+// The limits on the values of any file must not refuse the largest services file.
+func TestParseReadsAFileAtTheLimits(t *testing.T) {
+	suite.Long.Require(t)
+	const each = MaxEndpoints / MaxServices
+	data := largeFile(MaxServices, each, 1)
+	if got, err := Parse(data, "c"); err != nil || len(got.Sets) != MaxServices {
+		t.Errorf("found %d services, %v", len(got.Sets), err)
+	}
+	want := fmt.Sprintf("more than %d endpoints", MaxEndpoints)
+	if _, err := Parse(append(data, "  - address: 10.254.0.1\n"...), "c"); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("expected %q, found %v", want, err)
 	}
 }
 
-// allocations counts the allocations of a parse that follows the parse of an earlier file.
-func allocations(earlier, data []byte) float64 {
-	var c serviceCache
-	_, _, _ = c.parse(earlier, "c", nil)
-	return testing.AllocsPerRun(1, func() {
-		next := c
-		_, _, _ = next.parse(data, "c", nil)
-	})
-}
-
-func TestEveryLayoutIsParsedInParts(t *testing.T) {
-	const n = 60
-	services := exampleServices(n + 1)
-	for _, l := range layouts() {
-		t.Run(l.name, func(t *testing.T) {
-			valid := l.write(services[:n])
-			full := testing.AllocsPerRun(1, func() { _, _ = parse(valid, "c", nil) })
-			if first := allocations(nil, valid); first > full/5 {
-				t.Errorf("the first parse makes %v allocations, and a full parse %v", first, full)
-			}
-			for name, edited := range map[string][]byte{
-				"a changed address": bytes.Replace(valid, []byte("10.0.50.1"), []byte("10.9.50.1"), 1),
-				"an added service":  l.write(services),
-				"a removed service": l.write(services[1:n]),
-			} {
-				if got := allocations(valid, edited); got > 10*n {
-					t.Errorf("%s makes %v allocations among %d services", name, got, n)
-				}
-			}
-			for name, edit := range invalidEdits() {
-				if got := allocations(valid, edit(valid)); got > full/3 {
-					t.Errorf("%s makes %v allocations, and a full parse %v", name, got, full)
-				}
-				if _, _, err := new(serviceCache).parseChanged(edit(valid), "c", nil); !errors.As(err, new(Mistakes)) || strings.Contains(err.Error(), "tab") {
-					t.Errorf("%s: got %v, want its mistake", name, err)
-				}
-			}
-		})
-	}
-}
-
-// BenchmarkParse parses 200,000 endpoints, or as many as fit into a file of the layout. "full" is
-// the baseline.
+// BenchmarkParse parses 20,000 endpoints, which is what each edit of such a file costs.
 func BenchmarkParse(b *testing.B) {
-	services := exampleServices(20)
-	if !testing.Short() {
-		services = exampleServices(MaxServices)
+	services := exampleServices(2000)
+	if testing.Short() {
+		services = services[:20]
 	}
 	for _, l := range layouts() {
 		b.Run(l.name, func(b *testing.B) {
-			valid := l.write(services)
-			if len(valid) > MaxBytes {
-				valid = l.write(services[:len(services)*(MaxBytes/1024)/(len(valid)/1000)])
+			data := l.write(services)
+			b.ReportAllocs()
+			for b.Loop() {
+				must.Get(Parse(data, "c"))
 			}
-			var warm serviceCache
-			if _, _, err := warm.parse(valid, "c", nil); err != nil {
-				b.Fatal(err)
-			}
-			run := func(name string, do func(c serviceCache)) {
-				b.Run(name, func(b *testing.B) {
-					b.ReportAllocs()
-					for b.Loop() {
-						do(warm)
-					}
-					b.ReportMetric(float64(warm.parsed), "endpoints")
-				})
-			}
-			edited, invalid := bytes.Replace(valid, []byte("10.0.9.1"), []byte("10.99.9.1"), 1), invalidEdits()["a wrong address"](valid)
-			run("full", func(serviceCache) { _, _ = parse(valid, "c", nil) })
-			run("first", func(serviceCache) { _, _, _ = new(serviceCache).parse(valid, "c", nil) })
-			run("edit", func(c serviceCache) { _, _, _ = c.parse(edited, "c", nil) })
-			run("invalid", func(c serviceCache) { _, _, _ = c.parse(invalid, "c", nil) })
 		})
 	}
 }

@@ -1,11 +1,8 @@
 package file
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -36,35 +33,6 @@ func (m Mistakes) Error() string {
 // mistake is a single one, of a whole document.
 func mistake(n *yaml.Node, reason string) Mistakes {
 	return Mistakes{{Line: n.Line, Column: n.Column, Reason: reason}}
-}
-
-// explained is [yamlfile.Explained], except that it does not blame the tabs of a JSON file.
-func explained(data []byte, mistakes []yamlfile.Mistake) []yamlfile.Mistake {
-	if isJSON(data) {
-		data = bytes.ReplaceAll(data, []byte("\t"), []byte(" "))
-	}
-	return yamlfile.Explained(data, mistakes)
-}
-
-var syntaxLine = regexp.MustCompile(`^yaml: line (\d+): `)
-
-// notYAML says why a file cannot be read as YAML.
-func notYAML(data []byte, err error) Mistakes {
-	if refused, ok := errors.AsType[*yamlfile.Error](err); ok {
-		return Mistakes{{Line: refused.Line, Reason: refused.Reason}}
-	}
-	if tool := hclOf(data); tool != "" {
-		return Mistakes{{Line: 1, Reason: tool}}
-	}
-	if causes := explained(data, nil); len(causes) > 0 {
-		return causes
-	}
-	text, line := err.Error(), 0
-	if m := syntaxLine.FindStringSubmatch(text); m != nil {
-		line, _ = strconv.Atoi(m[1])
-		text = text[len(m[0]):]
-	}
-	return Mistakes{{Line: line, Reason: "not valid YAML: " + strings.TrimPrefix(text, "yaml: ")}}
 }
 
 // errTooBig is wrapped with the limit that was passed.

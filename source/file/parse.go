@@ -3,7 +3,6 @@ package file
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -61,30 +60,17 @@ func noOtherFile(string) ([]byte, error) { return nil, errors.New("no other file
 
 // ParseWith is [Parse] for a services file that may name other files, which read reads.
 func ParseWith(data []byte, cluster string, read ReadFile) (Services, error) {
-	data = yamlfile.UnescapeSlashes(data)
-	if f, ok := split(data); ok && len(data) <= MaxBytes {
-		if doc, sets, ok := assemble(&f, new(serviceCache).parseItems(&f, cluster, read), cluster); ok {
-			doc.Sets = make([]catalog.EndpointSet, len(sets))
-			for i, set := range sets {
-				doc.Sets[i] = *set
-			}
-			return doc.Services, nil
-		}
-	}
-	c, err := parse(data, cluster, read) // findMistakes would give wrong columns in one-line JSON
-	return c.Services, err
+	doc, err := parse(data, cluster, read)
+	return doc.Services, err
 }
 
 // ParseNode is [ParseWith] for a document that is already parsed, and whose aliases are expanded.
 // The mistakes have the lines of its nodes.
 func ParseNode(root *yaml.Node, cluster string, read ReadFile) (Services, error) {
-	r := newReader(maxMistakes, read)
-	r.shortcuts = true
-	doc, err := r.root(withoutExtensions(root), nil, cluster)
+	doc, err := newReader(read).root(withoutExtensions(root), cluster)
 	return doc.Services, err
 }
 
-// parse parses a file as a whole, with the YAML library.
 func parse(data []byte, cluster string, read ReadFile) (document, error) {
 	if len(data) > MaxBytes {
 		return document{}, fmt.Errorf("%w: expected at most %d bytes; write it more compactly, or add some services with federator apply -f FILE", errTooBig, MaxBytes)
@@ -92,26 +78,21 @@ func parse(data []byte, cluster string, read ReadFile) (document, error) {
 	if len(data) == 0 {
 		return document{}, fmt.Errorf("%w, found a file of 0 bytes", errBlank)
 	}
-	return newReader(maxMistakes, read).document(data, data, cluster)
-}
-
-// document parses text, which is the file data or an abridged copy of it.
-func (r *reader) document(text, data []byte, cluster string) (document, error) {
-	root, err := decodeDocument(text, data)
+	root, err := onlyDocument(data)
 	if err != nil {
 		return document{}, err
 	}
-	return r.root(root, data, cluster)
+	return newReader(read).root(withoutExtensions(root), cluster)
 }
 
-// root reads the only document of a file. It looks in data for the causes of mistakes.
-func (r *reader) root(root *yaml.Node, data []byte, cluster string) (document, error) {
+// root reads the only document of a file.
+func (r *reader) root(root *yaml.Node, cluster string) (document, error) {
 	s := r.services(root, cluster)
 	switch tool := foreign(root); {
 	case !r.OK() && tool != "":
 		return document{}, mistake(root, tool)
 	case !r.OK():
-		return document{}, Mistakes(explained(data, r.Mistakes()))
+		return document{}, Mistakes(r.Mistakes())
 	case len(root.Content) == 0:
 		return document{}, fmt.Errorf("%w, found {}", errBlank)
 	}
@@ -119,43 +100,24 @@ func (r *reader) root(root *yaml.Node, data []byte, cluster string) (document, e
 	return s, nil
 }
 
-// onlyDocument returns what a part of a file holds, if that part can be parsed apart from the rest.
-// An alias depends on the anchors of the whole file, and so does the limit of its expansion.
+// onlyDocument returns the one document of a file that is not empty.
 func onlyDocument(data []byte) (*yaml.Node, error) {
-	decoder := yamlfile.NewDecoder(data)
-	doc, err := decoder.Next()
-	if err != nil {
-		return nil, err
-	}
-	if _, err := decoder.Next(); !errors.Is(err, io.EOF) || decoder.Expanded() || len(doc.Content) == 0 {
-		return nil, errNeedsFullParse
-	}
-	return doc.Content[0], nil
-}
-
-// decodeDocument returns the only document of text that is not empty. It looks in data for the
-// cause of a syntax error.
-func decodeDocument(text, data []byte) (*yaml.Node, error) {
-	var root *yaml.Node
-	found := "only whitespace and comments"
-	for decoder := yamlfile.NewDecoder(text); ; {
-		switch doc, err := decoder.Next(); {
-		case errors.Is(err, io.EOF) && root == nil:
-			return nil, fmt.Errorf("%w, found %s", errBlank, found)
-		case errors.Is(err, io.EOF):
-			return withoutExtensions(root), nil
-		case err != nil:
-			return nil, notYAML(data, err)
-		case len(doc.Content) == 0 || yamlfile.IsNull(doc.Content[0]):
-			found = "an empty document"
-		case root == nil:
-			root = doc.Content[0]
-		case foreign(root) != "":
-			return nil, mistake(root, foreign(root))
-		default:
-			return nil, mistake(doc, "a second YAML document; expected one")
+	roots, err := yamlfile.Parse(data)
+	if mistakes, failed := errors.AsType[yamlfile.Mistakes](err); failed {
+		if tool := hclOf(data); tool != "" {
+			return nil, Mistakes{{Line: 1, Reason: tool}}
 		}
+		return nil, Mistakes(mistakes)
 	}
+	switch {
+	case len(roots) == 0:
+		return nil, fmt.Errorf("%w, found only whitespace, comments or an empty document", errBlank)
+	case len(roots) == 1:
+		return roots[0], nil
+	case foreign(roots[0]) != "":
+		return nil, mistake(roots[0], foreign(roots[0]))
+	}
+	return nil, mistake(roots[1], "a second YAML document; expected one")
 }
 
 // withoutExtensions leaves out the top-level keys that begin with "x-". As in a Docker Compose
@@ -198,9 +160,6 @@ func (r *reader) services(n *yaml.Node, cluster string) document {
 			}
 			r.List(n, at, MaxServices, func(n *yaml.Node, at string) {
 				set := r.service(n, at)
-				if i := len(s.Sets); i < len(r.omitted) {
-					r.endpoints += r.omitted[i]
-				}
 				if line, twice := lines[set.Service]; twice && set.Service != (catalog.ServiceName{}) {
 					r.Fail(n, "service %s is given twice, first on line %d", set.Service, line)
 				}

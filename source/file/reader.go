@@ -17,16 +17,10 @@ type reader struct {
 	read      ReadFile
 	// authorities are the certificates of the files that were read, by path.
 	authorities map[string]authorities
-	lastCAFile  string // the path that caFile was last asked for
-	// shortcuts enables plainEndpoints. The full parser does without, and is the tests' reference.
-	shortcuts bool
-	// omitted counts the endpoints that findMistakes left out, by the index of their service.
-	omitted []int
 }
 
-// newReader returns a reader that keeps the given number of mistakes.
-func newReader(mistakes int, read ReadFile) *reader {
-	return &reader{Reader: yamlfile.NewReader(mistakes), read: read, authorities: map[string]authorities{}}
+func newReader(read ReadFile) *reader {
+	return &reader{Reader: yamlfile.NewReader(maxMistakes), read: read, authorities: map[string]authorities{}}
 }
 
 func (r *reader) scalar(n *yaml.Node, at string) string {

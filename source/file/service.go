@@ -83,11 +83,6 @@ func (r *reader) identities(n *yaml.Node, at string) (ids []string) {
 
 // endpointList returns the endpoints with an address, and those with a host name.
 func (r *reader) endpointList(n *yaml.Node, at string, set *catalog.EndpointSet) (endpoints, hosts []catalog.Endpoint) {
-	if r.shortcuts {
-		if plain, ok := r.plainEndpoints(n, set); ok {
-			return plain, nil
-		}
-	}
 	lines := map[string]int{}
 	r.List(n, at, MaxEndpoints, func(n *yaml.Node, at string) {
 		if r.endpoints++; r.endpoints == MaxEndpoints+1 {

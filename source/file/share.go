@@ -28,7 +28,7 @@ func (s *Source) ShareWith(published func(catalog.ServiceName) *catalog.Endpoint
 
 // nextShare returns when to call share. It returns nil unless many endpoints were parsed recently.
 func (s *Source) nextShare() <-chan time.Time {
-	if s.published == nil || s.cache.parsed < shareAbove || !s.said || s.failing != "" {
+	if s.published == nil || s.judged.unshared < shareAbove || !s.said || s.failing != "" {
 		return nil
 	}
 	return time.After(shareEvery)
@@ -46,12 +46,9 @@ func (s *Source) share(out func(source.Update)) bool {
 	for i, set := range s.judged.sets {
 		sets[i] = shared(set, s.published(set.Service))
 	}
-	for _, service := range s.cache.latest {
-		if at, ok := source.Find(sets, service.set.Service); ok && s.judged.sets[at] == service.set {
-			service.set = sets[at]
-		}
-	}
-	s.judged.sets, s.cache.parsed, s.attempts = sets, 0, 0
+	s.judged.sets = sets
+	s.judged.unshared = 0
+	s.attempts = 0
 	s.tell(out)
 	return true
 }

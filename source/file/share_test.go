@@ -1,20 +1,36 @@
 package file
 
 import (
+	"fmt"
 	"log/slog"
 	"path/filepath"
-	"runtime/debug"
 	"testing"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/source"
 )
 
+// largeFile returns a file in which the very first endpoint has the address 10.255.0.first.
+func largeFile(services, endpoints, first int) []byte {
+	out := []byte("services:\n")
+	for s := range services {
+		out = fmt.Appendf(out, "- name: shop/s%05d\n  ports: [{port: 80}]\n  endpoints:\n", s)
+		for n := s * endpoints; n < (s+1)*endpoints; n++ {
+			address := fmt.Sprintf("10.%d.%d.%d", n>>16, n>>8&255, n&255)
+			if n == 0 {
+				address = fmt.Sprintf("10.255.0.%d", first)
+			}
+			out = fmt.Appendf(out, "  - address: %s\n", address)
+		}
+	}
+	return out
+}
+
 func TestALargeFileSharesThePublishedEndpoints(t *testing.T) {
 	const services = shareAbove / 100
 	path := filepath.Join(t.TempDir(), "services")
-	write(t, path, largeFile("yaml", services, 100, 1))
-	other, err := Parse(largeFile("yaml", services, 100, 2), "c") // its first service differs
+	write(t, path, largeFile(services, 100, 1))
+	other, err := Parse(largeFile(services, 100, 2), "c") // its first service differs
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,37 +58,20 @@ func TestALargeFileSharesThePublishedEndpoints(t *testing.T) {
 	}
 	expect("10.255.0.1")
 
-	replace(t, path, largeFile("yaml", services, 100, 3))
+	replace(t, path, largeFile(services, 100, 3))
 	s.read(true, out)
+	if s.nextShare() == nil || !s.share(out) {
+		t.Fatal("the endpoints are not shared after an edit")
+	}
 	expect("10.255.0.3")
 	if s.nextShare() != nil {
-		t.Error("a small edit is shared too")
-	}
-}
-
-func TestEditsInQuickSuccessionAreReadIntoOneBuffer(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection takes the buffer away
-	path := filepath.Join(t.TempDir(), "services")
-	s := New(path, "c", slog.New(slog.DiscardHandler))
-	var first *byte
-	for _, content := range []string{"services: [] # the longer text\n", "services: []\n"} {
-		replace(t, path, []byte(content))
-		data, err := s.load(true)
-		if err != nil || string(data) != content {
-			t.Fatalf("got %q and the error %v, want %q", data, err, content)
-		}
-		if first == nil {
-			first = &data[0]
-		}
-		if &data[0] != first {
-			t.Error("the second read has allocated a buffer")
-		}
+		t.Error("shared endpoints are shared again")
 	}
 }
 
 func TestSharingGivesUpOnAFileThatIsNeverPublished(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "services")
-	write(t, path, largeFile("yaml", 1, shareAbove, 1))
+	write(t, path, largeFile(1, shareAbove, 1))
 	s := New(path, "c", slog.New(slog.DiscardHandler))
 	s.ShareWith(func(catalog.ServiceName) *catalog.EndpointSet { return nil })
 	s.read(true, func(source.Update) {})

@@ -1,8 +1,8 @@
 package file
 
 import (
-	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"time"
-	"weak"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
@@ -43,10 +42,7 @@ type Source struct {
 	now     func() time.Time
 	again   chan struct{} // the file is to be read though nothing happened
 
-	dog   watchdog
-	cache serviceCache
-	// buffer is that of the last read. The next read uses it again, unless it has been collected.
-	buffer weak.Pointer[bytes.Buffer]
+	dog watchdog
 	// unreadable means that the last read failed. The cause may pass without a change of the file.
 	unreadable bool
 
@@ -234,8 +230,8 @@ func (s *Source) read(came bool, out func(source.Update)) time.Duration {
 		s.guard(func() { content, err = Beside(s.path)(name) })
 		return content, err
 	}
-	if digest := s.cache.fingerprint(data); s.judged.empty() || digest != s.judged.digest || s.judged.outdated(beside) {
-		s.judged, s.said = judge(&s.cache, data, digest, s.cluster, beside), false
+	if digest := sha256.Sum256(data); s.judged.empty() || digest != s.judged.digest || s.judged.outdated(beside) {
+		s.judged, s.said = judge(data, digest, s.cluster, beside), false
 	}
 	quiet := s.now().Sub(s.written)
 	unfinished := quiet < finishedAfter
@@ -263,9 +259,6 @@ func (s *Source) tell(out func(source.Update)) {
 		s.staleSince = time.Time{}
 	}
 	s.failing = ""
-	if !s.unfinished {
-		s.cache.markFinished()
-	}
 	u := s.judged.update(s.unfinished)
 	if u.Silent == "" {
 		s.staleSince = time.Time{}
@@ -293,7 +286,7 @@ func (s *Source) fail(err error, out func(source.Update)) {
 	out(source.Update{Err: err, StaleSince: s.staleSince})
 }
 
-// load reads the file, no more than its bound and nothing that could block. The result is valid until the next call.
+// load reads the file, no more than its bound and nothing that could block.
 func (s *Source) load(came bool) ([]byte, error) {
 	info, err := os.Stat(s.path)
 	if err != nil {
@@ -312,21 +305,9 @@ func (s *Source) load(came bool) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("services file: %w", err)
 	}
-	data := s.emptyBuffer(int(min(info.Size(), MaxBytes)) + bytes.MinRead)
-	_, err = data.ReadFrom(io.LimitReader(f, MaxBytes+1))
+	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("services file: %w", err)
 	}
-	return data.Bytes(), nil
-}
-
-// emptyBuffer returns a buffer with room for size bytes. A new one has some more, for the next edits.
-func (s *Source) emptyBuffer(size int) *bytes.Buffer {
-	buffer := s.buffer.Value()
-	if buffer == nil || buffer.Cap() < size {
-		buffer = bytes.NewBuffer(make([]byte, 0, size+size/64))
-		s.buffer = weak.Make(buffer)
-	}
-	buffer.Reset()
-	return buffer
+	return data, nil
 }

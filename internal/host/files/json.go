@@ -6,16 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/federator/federator/internal/textfile"
 )
 
 // RepairAdvice lists the remedies for a file that cannot be decoded which lose no data. It
 // belongs before any advice that does.
 const RepairAdvice = "if the file was edited by hand, correct the mistake and start again, since nothing else is affected; otherwise put back a copy of it"
 
-// DecodeJSON is [json.Unmarshal] for a file that an operator may have edited. It accepts a byte
-// order mark, and its error names the line of the mistake.
+// DecodeJSON is [json.Unmarshal] for a file that an operator may have edited. Its error names the line of the mistake.
 func DecodeJSON(text []byte, into any) error {
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	text = textfile.Decode(text)
 	var syntax *json.SyntaxError
 	var mistyped *json.UnmarshalTypeError
 	switch err := json.Unmarshal(text, into); {

@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/textfile"
 )
 
 // StandardStream is the file name that means standard input or standard output.
@@ -68,8 +68,7 @@ func (a *App) ReadKey(path string) (string, error) {
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
-	// The file may have a byte order mark, or be UTF-16. A key is ASCII, so dropping NUL and non-ASCII bytes handles both.
-	text := string(slices.DeleteFunc(b, func(c byte) bool { return c == 0 || c > unicode.MaxASCII }))
+	text := string(textfile.Decode(b))
 	lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' || c == '\r' })
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") })
 	return strings.Join(lines, "\n"), err

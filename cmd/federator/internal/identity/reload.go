@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/federator/federator/internal/textfile"
 )
 
 const (
@@ -91,7 +93,7 @@ func hangUp(path string) error {
 // processID parses a PID file. It rejects IDs that would signal the wrong process: 0 and below are
 // process groups, and 1 is init, or this program in a container with its own PID namespace.
 func processID(text string) (int, error) {
-	line, _, _ := strings.Cut(strings.TrimPrefix(text, "\ufeff"), "\n")
+	line, _, _ := strings.Cut(string(textfile.Decode([]byte(text))), "\n")
 	pid, err := strconv.ParseInt(strings.TrimSpace(line), 10, 32)
 	if err != nil {
 		return 0, fmt.Errorf("expected a process id in the first line, found %.12q", line)

@@ -3,26 +3,12 @@ package yamlfile
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 )
-
-func documents(text string) (all []*yaml.Node, err error) {
-	for decoder := NewDecoder([]byte(text)); ; {
-		document, err := decoder.Next()
-		if errors.Is(err, io.EOF) {
-			return all, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, document)
-	}
-}
 
 // count returns the number of nodes of a tree, and fails at an alias or a merge key.
 func count(t *testing.T, n *yaml.Node) int {
@@ -48,9 +34,9 @@ func hasUnusualKey(n *yaml.Node) bool {
 	return false
 }
 
-// FuzzDecoder compares the values with those of the library, which expands aliases itself when it
+// FuzzParse compares the values with those of the library, which expands aliases itself when it
 // decodes into Go values.
-func FuzzDecoder(f *testing.F) {
+func FuzzParse(f *testing.F) {
 	for _, seed := range []string{
 		"a: &a [1, {b: 2}]\nc: *a\nd: [*a, *a]",
 		"a: &a {x: 1, z: 1}\nb: &b {<<: *a, x: 2, w: 2}\nc: {w: 3, <<: [*b, {x: 4, v: 4}]}",
@@ -67,7 +53,7 @@ func FuzzDecoder(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		all, err := documents(text)
+		all, err := Parse([]byte(text))
 		if err != nil || len(all) == 0 {
 			return
 		}
@@ -79,7 +65,7 @@ func FuzzDecoder(f *testing.F) {
 			return
 		}
 		var got, want map[string]any
-		if yaml.Unmarshal([]byte(text), &want) != nil || all[0].Decode(&got) != nil {
+		if yaml.Unmarshal([]byte(text), &want) != nil || all[0].Decode(&got) != nil || want == nil {
 			return
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -109,8 +95,8 @@ func TestAliasesThatCannotBeExpandedAreRefused(t *testing.T) {
 		"many list items":        {strings.Repeat("- an item with a long text\n", MaxPlainItems+1), "list items, and the limit is 250000"},
 		"many very short values": {strings.Repeat("a:\n", 1<<20), "values, and the limit for its size is"},
 	} {
-		_, err := documents(test.text)
-		if _, refused := errors.AsType[*Error](err); !refused || !strings.Contains(err.Error(), test.want) {
+		_, err := Parse([]byte(test.text))
+		if _, refused := errors.AsType[Mistakes](err); !refused || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: expected %q, found %v", name, test.want, err)
 		}
 	}
@@ -127,13 +113,13 @@ func TestTheMostCompactValidFilesAreNotTooLarge(t *testing.T) {
 }
 
 func TestJSONObjectsMayFollowEachOther(t *testing.T) {
-	all, err := documents("\ufeff{\n\t\"a\": \"\\ud83d\\ude00 \\/ \\\\ud83d\\\\/\"\n}\n\n  {\"a\": \"b\"}{\"a\": \"c\"}\n")
+	all, err := Parse([]byte("\ufeff{\n\t\"a\": \"\\ud83d\\ude00 \\/ \\\\ud83d\\\\/\"\n}\n\n  {\"a\": \"b\"}{\"a\": \"c\"}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
 	for _, document := range all {
-		value := document.Content[0].Content[1]
+		value := document.Content[1]
 		got = append(got, fmt.Sprint(value.Line, " ", value.Value))
 	}
 	if diff := cmp.Diff([]string{"2 \U0001f600 / \\ud83d\\/", "5 b", "6 c"}, got); diff != "" {
@@ -152,6 +138,34 @@ func TestWholeNumbers(t *testing.T) {
 	for _, text := range []string{"", "1.5", "1e-1", "1e30", "NaN", "Inf", "1,000", "1.000", "10%"} {
 		if got, ok := WholeNumber(text); ok {
 			t.Errorf("%q: expected no number, found %d", text, got)
+		}
+	}
+}
+
+func TestParseUnescapesSlashesOnlyInJSON(t *testing.T) {
+	for text, want := range map[string]string{
+		`["shop\/cart"]`:        "shop/cart",
+		`["a\\/b"]`:             `a\/b`,
+		"\ufeff" + `["c\\\/d"]`: `c\/d`,
+		`- a\/b`:                `a\/b`,
+	} {
+		if roots, err := Parse([]byte(text)); err != nil || roots[0].Content[0].Value != want {
+			t.Errorf("%s: expected %s, found %v, %v", text, want, roots, err)
+		}
+	}
+}
+
+func TestParseQuotesTheLineOfASyntaxError(t *testing.T) {
+	const tab = "not valid YAML: found character that cannot start any token"
+	for text, want := range map[string]string{
+		"a:\r\n\tb: 1\r\n":                       "line 2: " + tab + `; the line is "\tb: 1"`,
+		"\xff\xfea\x00:\x00\n\x00\t\x00b\x00":    "line 2: " + tab + `; the line is "\tb"`,
+		"a: 1\n---\nb:\n\tc: “d”":                "line 4: " + tab + `; the line is "\tc: “d”"`,
+		"kind: Secret\ndata:\n\tkey: c2VjcmV0\n": "line 3: " + tab,
+		"a:\n\tPassword: hunter2\n":              "line 2: " + tab,
+	} {
+		if _, err := Parse([]byte(text)); err == nil || err.Error() != want {
+			t.Errorf("%q: expected %s, found %v", text, want, err)
 		}
 	}
 }

@@ -1,0 +1,68 @@
+package yamlfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strconv"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/federator/federator/internal/textfile"
+)
+
+// Parse returns the documents of a file that are not empty. The file has YAML documents, or JSON values that follow each other.
+// The error is a [Mistakes].
+//
+// The nodes have no aliases or merge keys. The expansions of an alias share the nodes below it, so the caller must not change a node.
+func Parse(file []byte) (roots []*yaml.Node, err error) {
+	text := textfile.Decode(file)
+	if err := CheckSize(text); err != nil {
+		return nil, err
+	}
+	decoder := yaml.NewDecoder(bytes.NewReader(jsonAsYAML(text)))
+	var aliases expander
+	for {
+		var document yaml.Node
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return roots, nil
+		}
+		if err != nil {
+			return nil, syntaxMistake(text, err)
+		}
+		if _, err := aliases.expand(&document); err != nil {
+			return nil, err
+		}
+		if len(document.Content) == 1 && !IsNull(document.Content[0]) {
+			roots = append(roots, document.Content[0])
+		}
+	}
+}
+
+var (
+	libraryPrefix = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
+	// secretWords occur in the files that hold credentials, such as manifests with a Secret, or the services of Consul with a token.
+	secretWords = regexp.MustCompile(`(?i)secret|token|password|authorization|private key|key-data|api.?key`)
+)
+
+// syntaxMistake adds the text of its line to an error of the YAML library, which shows tabs and other characters that are hard to
+// see. Errors end up in logs, so it quotes nothing of a file that may hold secrets.
+func syntaxMistake(text []byte, err error) Mistakes {
+	m := Mistake{Reason: err.Error()}
+	if prefix := libraryPrefix.FindStringSubmatch(m.Reason); prefix != nil {
+		m.Line, _ = strconv.Atoi(prefix[1]) // 0 if the library names no line
+		m.Reason = m.Reason[len(prefix[0]):]
+	}
+	m.Reason = "not valid YAML: " + m.Reason
+	lines := bytes.SplitN(text, []byte("\n"), m.Line+1)
+	if m.Line > 0 && m.Line <= len(lines) && !secretWords.Match(text) {
+		m.Reason += fmt.Sprintf("; the line is %q", Clip(string(bytes.TrimRight(lines[m.Line-1], "\r"))))
+	}
+	return Mistakes{m}
+}
+
+// refusal is the error for a file that is refused although it may be valid YAML. line is 0 if it concerns the whole file.
+func refusal(line int, reason string) error { return Mistakes{{Line: line, Reason: reason}} }
