@@ -104,31 +104,6 @@ func TestApplyCostIsIndependentOfStateSize(t *testing.T) {
 	}
 }
 
-// Applying a log entry with 200 services, or restoring their snapshot, must not allocate more bytes than encoding/json needs just to
-// decode them. allocated measures the inner function, and returns the best of three runs.
-func TestReplayAndRestoreAllocateLessThanEncodingJSON(t *testing.T) {
-	const firstService, services, runs = 0, 200, 3
-	cmd := putServices(firstService, services)
-	body := encodeValue(cmd)
-	_, plain := allocated(runs, func(int) func() {
-		return func() { _ = strictJSON(body, new(PutSets)) }
-	})
-	var l *testLog
-	_, replay := allocated(runs, func(int) func() {
-		l = newLog(t)
-		entry := l.entry(cmd)
-		return func() { l.apply(entry) }
-	})
-	snapshot := snapshotOf(t, l.m.state)
-	_, restore := allocated(runs, func(int) func() {
-		return func() { _, _ = ReadSnapshot(bytes.NewReader(snapshot)) }
-	})
-	if replay > plain || restore > plain {
-		t.Errorf("a replay allocates %d bytes and a restore %d; expected less than the %d that encoding/json needs for the sets alone",
-			replay, restore, plain)
-	}
-}
-
 // discardSink discards a snapshot.
 type discardSink struct{ raft.SnapshotSink }
 

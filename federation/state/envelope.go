@@ -133,18 +133,6 @@ func verifyEnvelope(b []byte) error {
 	return nil
 }
 
-// decodeLogEntry is like [DecodeEnvelope], for a caller that decodes the body next. The body
-// may point into b, and its syntax is checked only when it is decoded.
-func decodeLogEntry(b []byte) (Envelope, error) {
-	if err := verifyEnvelope(b); err != nil {
-		return Envelope{}, err
-	}
-	if env, ok := scanEnvelope(b[4:]); ok { // a fast path that avoids encoding/json
-		return env, env.check()
-	}
-	return DecodeEnvelope(b)
-}
-
 // Command decodes and validates the body. An unknown type or a version above [Protocol] gives [ErrProtocol].
 func (e *Envelope) Command() (Command, error) {
 	cmd, err := e.decode(Protocol)
@@ -160,9 +148,6 @@ func (e *Envelope) Command() (Command, error) {
 func (e *Envelope) decode(protocol int) (Command, error) {
 	if e.Version > protocol {
 		return nil, ErrProtocol.withf("command %q needs protocol %d, this build understands %d: upgrade this replica", e.Type, e.Version, protocol)
-	}
-	if cmd := decodeCommand(e.Type, e.Body); cmd != nil { // a fast path for frequent commands
-		return cmd, nil
 	}
 	cmd := newCommand(e.Type)
 	if cmd == nil {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
 )
 
@@ -33,8 +32,6 @@ const maxFrame = 16 << 20
 type frame struct {
 	Kind  string          `json:"k"`
 	Value json.RawMessage `json:"v"`
-
-	set *catalog.EndpointSet // replaces Value for a record that [decoder] has decoded
 }
 
 // The kinds of frame that every stream has.
@@ -94,10 +91,9 @@ func (f *frameWriter) close() error {
 }
 
 type frameReader struct {
-	r       *bufio.Reader
-	count   int
-	buf     bytes.Buffer // the payload of the current frame
-	decoder decoder
+	r     *bufio.Reader
+	count int
+	buf   bytes.Buffer // the payload of the current frame
 }
 
 // newFrameReader checks the magic and the format version. what names the stream in errors.
@@ -121,19 +117,15 @@ func newFrameReader(r io.Reader, magic, what string) (*frameReader, error) {
 	return f, nil
 }
 
-// next returns the next frame; io.EOF after a complete stream. The frame's value is valid until the next call.
+// next returns the next frame; io.EOF after a complete stream.
 func (f *frameReader) next() (frame, error) {
 	payload, err := f.payload()
 	if err != nil {
 		return frame{}, err
 	}
-	out, ok := f.decoder.frame(payload)
-	if !ok {
-		var plain frame
-		if err := strictJSON(payload, &plain); err != nil {
-			return frame{}, ErrCorrupt.withf("frame %d: %v", f.count, err)
-		}
-		out = plain
+	var out frame
+	if err := strictJSON(payload, &out); err != nil {
+		return frame{}, ErrCorrupt.withf("frame %d: %v", f.count, err)
 	}
 	if out.Kind == frameEnd {
 		var want int

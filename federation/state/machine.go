@@ -43,7 +43,7 @@ func (m *machine) Apply(entry *raft.Log) any {
 	if m.halted != nil {
 		return m.halted
 	}
-	env, err := decodeLogEntry(entry.Data)
+	env, err := DecodeEnvelope(entry.Data)
 	if err != nil {
 		return m.halt(fmt.Sprintf("log entry %d", entry.Index), err)
 	}

@@ -146,10 +146,6 @@ func (s *State) read(fr frame) error {
 			s.auditSeq, s.trustGen = h.AuditSeq, h.TrustGen
 		})
 	case "record":
-		if fr.set != nil { // the frame reader has already decoded this record
-			s.store(catalog.Record{Set: fr.set})
-			return nil
-		}
 		var r catalog.Record
 		if err := strictJSON(fr.Value, &r); err != nil {
 			return err
