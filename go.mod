@@ -6,7 +6,6 @@ require (
 	cel.dev/expr v0.27.0
 	filippo.io/age v1.4.0
 	github.com/anishathalye/porcupine v1.3.1
-	github.com/cenkalti/backoff/v5 v5.0.3
 	github.com/chromedp/cdproto v0.162.7
 	github.com/chromedp/chromedp v0.25.0
 	github.com/cncf/xds/go v0.0.0-20260202195803-dba9d589def2

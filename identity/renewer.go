@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/internal/wait"
@@ -93,7 +92,7 @@ func NewRenewerMetrics(reg prometheus.Registerer) *RenewerMetrics {
 // Run renews at about half of each certificate's life until ctx ends, and at once if there is none or it is not valid now. Failures
 // are retried with growing pauses. It always returns nil.
 func (r *Renewer) Run(ctx context.Context) error {
-	pause := newBackoff()
+	var pause time.Duration
 	for {
 		left := r.untilDue()
 		if left <= 0 {
@@ -103,24 +102,15 @@ func (r *Renewer) Run(ctx context.Context) error {
 		// If renewal is still due, either the attempt failed, or this clock runs so far ahead that the new certificate is
 		// due already.
 		if left <= 0 {
-			left = r.retryIn(pause.NextBackOff())
+			pause = wait.Backoff(pause, minRetryDelay, maxRetryDelay)
+			left = r.retryIn(pause)
 		} else {
-			pause.Reset()
+			pause = 0
 		}
 		if !wait.For(ctx, min(left, wakeEvery)) {
 			return nil
 		}
 	}
-}
-
-// newBackoff returns the backoff between failed attempts. [Renewer.retryIn] adds the jitter.
-func newBackoff() *backoff.ExponentialBackOff {
-	b := backoff.NewExponentialBackOff()
-	b.InitialInterval, b.MaxInterval = minRetryDelay, maxRetryDelay
-	b.Multiplier = 2
-	b.RandomizationFactor = 0
-	b.Reset()
-	return b
 }
 
 // retryIn limits a pause to an eighth of the certificate's lifetime, and subtracts up to 25 % of jitter.

@@ -48,16 +48,17 @@ type writeThrottle struct {
 // writeHistory is the recent write history of one service.
 type writeHistory struct {
 	intent        intent
-	renewed       time.Time // when a change of shared inputs was last adopted
-	passesLeft    int       // the number of passes left before a pause
-	partialWrites int       // the number of writes in interrupted passes
-	exhaustedAt   time.Time // when the passes ran out, or zero
-	idleSince     time.Time // since when the plans have been empty, or zero
-	seen          time.Time // when the service was last planned
-	pauses        int       // the number of full pauses that did not end the conflict
-	paused        time.Time // when the last pause began
-	objects       []string  // the objects that were contested when the passes last ran out
-	written       []string  // the objects written since passes were last granted
+	renewed       time.Time     // when a change of shared inputs was last adopted
+	passesLeft    int           // the number of passes left before a pause
+	partialWrites int           // the number of writes in interrupted passes
+	exhaustedAt   time.Time     // when the passes ran out, or zero
+	idleSince     time.Time     // since when the plans have been empty, or zero
+	seen          time.Time     // when the service was last planned
+	pauses        int           // the number of full pauses that did not end the conflict
+	pause         time.Duration // the length of the current one, for writes that do not affect traffic
+	paused        time.Time     // when the last pause began
+	objects       []string      // the objects that were contested when the passes last ran out
+	written       []string      // the objects written since passes were last granted
 }
 
 // intent holds the inputs of a service's plan, except the objects that this package writes and
@@ -164,7 +165,8 @@ func (t *writeThrottle) hold(name catalog.ServiceName, p *Plan, now time.Time) (
 		h.idleSince = time.Time{}
 	}
 	if h.pauses > 0 && now.Sub(h.paused) >= contestTimeout { // the conflict has ended
-		h.pauses, h.objects = 0, nil
+		h.pauses, h.pause = 0, 0
+		h.objects = nil
 		h.grantPasses(extraPasses)
 	}
 	renewAt := h.renew(p.intent, now)
@@ -192,12 +194,13 @@ func (h *writeHistory) exhausted(name catalog.ServiceName, p *Plan, renewAt, now
 		h.exhaustedAt = now
 		h.objects = union(appendObjectNames(nil, name, p.Writes), h.written)
 		// A change of inputs may have cut the last pause short. Only a pause that ran in full doubles the next one.
-		if h.pauses == 0 || now.Sub(h.paused) >= h.pause() {
+		if h.pauses == 0 || now.Sub(h.paused) >= h.pause {
 			h.pauses++
+			h.pause = wait.Backoff(h.pause, firstPause, lastPause)
 			h.paused = now
 		}
 	}
-	pause := h.pause()
+	pause := h.pause
 	if affectsTraffic(p.Writes) {
 		pause = min(pause, maxTrafficPause)
 	}
@@ -209,9 +212,6 @@ func (h *writeHistory) exhausted(name catalog.ServiceName, p *Plan, renewAt, now
 	p.Writes, p.Again = nil, false
 	return wait.Earliest(due, renewAt)
 }
-
-// pause returns the length of the current pause for writes that do not affect traffic. The cap of 12 prevents an overflow.
-func (h *writeHistory) pause() time.Duration { return min(lastPause, firstPause<<min(h.pauses-1, 12)) }
 
 // affectsTraffic reports whether any write changes more than a status.
 func affectsTraffic(writes []Write) bool {

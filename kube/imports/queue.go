@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"container/heap"
 	"context"
+	"math/rand/v2"
 	"sync"
 	"time"
-
-	"github.com/cenkalti/backoff/v5"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
@@ -51,8 +50,8 @@ type item struct {
 	index       int       // the item's index in that heap
 	changed     bool      // the service changed while a worker had the item
 	failures    int
-	backoff     *backoff.ExponentialBackOff // set by the first failure of a series
-	keepBackoff bool                        // a change of the service does not end the backoff
+	backoff     time.Duration // the last pause, without its jitter
+	keepBackoff bool          // a change of the service does not end the backoff
 }
 
 // itemHeap is a heap of items, by due time, urgency and age.
@@ -240,10 +239,10 @@ func (q *queue) retry(name catalog.ServiceName, keepBackoff bool) int {
 	defer q.mu.Unlock()
 	it := q.items[name]
 	if it.failures == 0 {
-		// The jitter spreads out the retries of services that failed together.
-		it.backoff = &backoff.ExponentialBackOff{InitialInterval: firstRetry, MaxInterval: lastRetry, Multiplier: 2, RandomizationFactor: 0.25}
+		it.backoff = 0
 	}
-	pause := it.backoff.NextBackOff()
+	it.backoff = wait.Backoff(it.backoff, firstRetry, lastRetry)
+	pause := it.backoff*3/4 + rand.N(it.backoff/2) // the jitter spreads out the retries of services that failed together
 	it.failures++
 	it.keepBackoff = keepBackoff
 	due := time.Time{}

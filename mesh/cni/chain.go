@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/federator/federator/internal/host/files"
 )
 
 // chain is the node's chain of CNI plugins, which belongs to its network plugin.
@@ -87,7 +89,7 @@ func (c *chain) installProgram() error {
 		return err
 	}
 	defer program.Close()
-	err = replaceFile(path, program, 0o755)
+	err = files.ReplaceFrom(path, program, 0o755)
 	c.installed = err == nil
 	return err
 }
@@ -132,7 +134,7 @@ func editPlugins(path string, edit func(version string, plugins []json.RawMessag
 	if now, err := os.ReadFile(path); err != nil || !bytes.Equal(now, before) {
 		return errors.New("the network plugin has just changed it")
 	}
-	return replaceFile(path, bytes.NewReader(append(after, '\n')), info.Mode().Perm())
+	return files.Replace(path, append(after, '\n'), info.Mode().Perm())
 }
 
 func typeOf(plugin json.RawMessage) string {

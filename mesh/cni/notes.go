@@ -1,15 +1,14 @@
 package cni
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 
+	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/mesh/capture"
 )
 
@@ -34,10 +33,10 @@ func (n notes) read(uid string) (c capture.Config, err error) {
 
 // sync makes the directory have the notes of exactly these pods.
 func (n notes) sync(pods map[string]capture.Config) error {
-	files, err := os.ReadDir(string(n))
+	entries, err := os.ReadDir(string(n))
 	errs := []error{err}
 	exists := map[string]bool{}
-	for _, file := range files {
+	for _, file := range entries {
 		exists[file.Name()] = true
 		if _, wanted := pods[file.Name()]; !wanted && uidPattern.MatchString(file.Name()) {
 			errs = append(errs, os.Remove(filepath.Join(string(n), file.Name())))
@@ -49,23 +48,9 @@ func (n notes) sync(pods map[string]capture.Config) error {
 		}
 		text, err := json.Marshal(config)
 		if err == nil {
-			err = replaceFile(filepath.Join(string(n), uid), bytes.NewReader(text), 0o600)
+			err = files.Replace(filepath.Join(string(n), uid), text, 0o600)
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
-}
-
-// replaceFile writes a file so that no reader, and no crash of the node, ever finds a part of it.
-func replaceFile(path string, content io.Reader, mode os.FileMode) error {
-	temporary := filepath.Join(filepath.Dir(path), "."+PluginName+".tmp")
-	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(file, content)
-	if err := errors.Join(err, file.Chmod(mode), file.Sync(), file.Close()); err != nil {
-		return errors.Join(err, os.Remove(temporary))
-	}
-	return os.Rename(temporary, path)
 }

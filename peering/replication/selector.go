@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 // upstream is a source of a region's state: a replica of that region, or a local replica that relays it.
@@ -24,6 +25,7 @@ type upstreamSelector struct {
 
 type upstreamStats struct {
 	failures int
+	delay    time.Duration // after the last failure, without its jitter
 	retryAt  time.Time
 	tried    time.Time
 	rank     float64 // random, so that replicas spread over upstreams
@@ -136,7 +138,9 @@ func (s *upstreamSelector) tried(u upstream, now time.Time) {
 // worked resets the backoff of an upstream with which the link has caught up.
 func (s *upstreamSelector) worked(u upstream) {
 	if a := s.entries[u.id()]; a != nil {
-		a.failures, a.retryAt = 0, time.Time{}
+		a.failures = 0
+		a.delay = 0
+		a.retryAt = time.Time{}
 	}
 }
 
@@ -146,7 +150,7 @@ func (s *upstreamSelector) failed(u upstream, now time.Time, random float64) {
 	if a == nil {
 		return
 	}
-	delay := min(s.limit, s.base<<min(a.failures, 16))
+	a.delay = wait.Backoff(a.delay, s.base, s.limit)
 	a.failures++
-	a.retryAt = now.Add(delay/2 + time.Duration(random*float64(delay)))
+	a.retryAt = now.Add(a.delay/2 + time.Duration(random*float64(a.delay)))
 }

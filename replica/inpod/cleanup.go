@@ -3,10 +3,12 @@ package inpod
 import (
 	"context"
 	"errors"
-	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
-const cleanupFailed = "could not delete the credentials that this replica joined with; trying again while this replica runs"
+// cleanupAction describes [runner.cleanUpJoin] in the log.
+const cleanupAction = "delete the credentials that this replica joined with"
 
 // cleanUpJoin records that the trust domain was created (Founded), and deletes the pod's join credentials (Settled).
 func (r *runner) cleanUpJoin(ctx context.Context) error {
@@ -27,13 +29,7 @@ func (r *runner) retryCleanup(ctx context.Context) {
 	if r.cleanupErr == nil {
 		return
 	}
-	lastError := r.cleanupErr.Error()
-	err := retryWithBackoff(ctx, func() error { return r.cleanUpJoin(ctx) }, func(err error, _ time.Duration) {
-		if err.Error() != lastError && ctx.Err() == nil {
-			lastError = err.Error()
-			r.Log.Warn(cleanupFailed, "error", err)
-		}
-	})
+	err := wait.Retry(ctx, r.Log, cleanupAction, wait.AnyError, func() error { return r.cleanUpJoin(ctx) })
 	if err == nil {
 		r.Log.Info("deleted the credentials that this replica joined with")
 	}

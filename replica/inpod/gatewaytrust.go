@@ -23,10 +23,9 @@ func (r *runner) keepGatewayTrust(ctx context.Context, agent *agent) error {
 	if !hasGateways {
 		return nil
 	}
+	publish := func() error { return r.publishGatewayTrust(ctx, agent) }
 	for {
-		_ = retryWithBackoff(ctx, func() error { return r.publishGatewayTrust(ctx, agent) }, func(err error, pause time.Duration) {
-			r.Log.Warn("could not publish the root pins, which new gateways need; trying again", "error", err, "in", pause.Round(time.Millisecond))
-		}) // it fails only when ctx ends
+		_ = wait.Retry(ctx, r.Log, "publish the root pins, which new gateways need", wait.AnyError, publish) // it fails only when ctx ends
 		if !wait.For(ctx, gatewayTrustEvery) {
 			return nil
 		}

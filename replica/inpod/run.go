@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -60,7 +59,6 @@ type Ports struct{ Peer, Gossip, DNS string }
 // The pauses between attempts to join, and how long a replica may take to leave.
 const (
 	firstRetry  = time.Second
-	maxRetry    = 30 * time.Second
 	leaveWithin = 25 * time.Second
 )
 
@@ -187,13 +185,8 @@ func (r *runner) zone(ctx context.Context, member bool) (zone string) {
 		}
 		return zone
 	}
-	err := r.retry(ctx, "determine the zone of this pod", func() error {
-		err := lookUp()
-		if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
-			return backoff.Permanent(err)
-		}
-		return err
-	})
+	mayPass := func(err error) bool { return !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) }
+	err := r.retry(ctx, "determine the zone of this pod", mayPass, lookUp)
 	if err != nil && ctx.Err() == nil {
 		r.Log.Warn("could not determine the zone of this pod; the replica joins without a zone, and tries again at its next start", "error", err)
 	}
@@ -238,10 +231,10 @@ func setIfEmpty(field *string, value string) { *field = cmp.Or(*field, value) }
 // start joined and was interrupted.
 func (r *runner) ensureMember(ctx context.Context) error {
 	if !replica.HasReplica(r.Config.DataDir) {
-		if err := r.retry(ctx, "become a member", func() error { return r.createOrJoin(ctx) }); err != nil {
+		if err := r.retry(ctx, "become a member", wait.AnyError, func() error { return r.createOrJoin(ctx) }); err != nil {
 			return err
 		}
-	} else if err := r.retry(ctx, "resume the replica on this volume", func() error { return r.mayResume(ctx) }); err != nil {
+	} else if err := r.retry(ctx, "resume the replica on this volume", wait.AnyError, func() error { return r.mayResume(ctx) }); err != nil {
 		return err
 	}
 	r.setWaitingFor("")
@@ -249,7 +242,7 @@ func (r *runner) ensureMember(ctx context.Context) error {
 	defer cancel()
 	r.cleanupErr = r.cleanUpJoin(short)
 	if r.cleanupErr != nil && ctx.Err() == nil {
-		r.Log.Warn(cleanupFailed, "error", r.cleanupErr)
+		r.Log.Warn("could not "+cleanupAction+"; trying again while this replica runs", "error", r.cleanupErr)
 	}
 	return ctx.Err()
 }
@@ -300,7 +293,7 @@ func (r *runner) createTrustDomain(ctx context.Context, f pod.Founding) error {
 	r.Log.Info("founded the trust domain", "trustDomain", f.TrustDomain, "rootPin", result.RootPin)
 	// The replica must not run before this is recorded. Otherwise, after the loss of its volume, it would
 	// create a second trust domain.
-	return r.retry(ctx, "record that the trust domain was created", func() error { return r.Pod.Founded(ctx) })
+	return r.retry(ctx, "record that the trust domain was created", wait.AnyError, func() error { return r.Pod.Founded(ctx) })
 }
 
 func (r *runner) join(ctx context.Context, admission pod.Admission) error {
@@ -332,20 +325,14 @@ func (r *runner) discardRefusedToken(ctx context.Context, admission pod.Admissio
 }
 
 // retry tries until it succeeds or ctx ends, and reports what the pod waits for.
-func (r *runner) retry(ctx context.Context, what string, try func() error) error {
-	return retryWithBackoff(ctx, try, func(err error, pause time.Duration) {
-		r.setWaitingFor(fmt.Sprintf("another attempt to %s: %v", what, err))
-		r.Log.Warn("could not "+what+"; trying again", "error", err, "in", pause.Round(time.Millisecond))
+func (r *runner) retry(ctx context.Context, what string, retryable func(error) bool, try func() error) error {
+	return wait.Retry(ctx, r.Log, what, retryable, func() error {
+		err := try()
+		if err != nil && retryable(err) {
+			r.setWaitingFor(fmt.Sprintf("another attempt to %s: %v", what, err))
+		}
+		return err
 	})
-}
-
-// retryWithBackoff tries with backoff until it succeeds or ctx ends. It calls failed after each failure.
-func retryWithBackoff(ctx context.Context, try func() error, failed func(error, time.Duration)) error {
-	pauses := backoff.NewExponentialBackOff()
-	pauses.InitialInterval, pauses.MaxInterval = firstRetry, maxRetry
-	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, try() },
-		backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(0), backoff.WithNotify(failed))
-	return err
 }
 
 // serve runs the replica and its inviter, which creates join tokens for new pods and removes members whose pod or volume is gone.

@@ -76,9 +76,8 @@ func (r *runner) keepEndpoint(ctx context.Context) error {
 		return r.Pod.PublishEndpoint(short, int32(port))
 	}
 	for {
-		_ = retryWithBackoff(ctx, publish, func(err error, _ time.Duration) { // it fails only when ctx ends
-			r.Log.Warn("could not update the load balancer's endpoint, so other clusters may not reach this replica; trying again", "error", err)
-		})
+		const action = "update the load balancer's endpoint, so other clusters may not reach this replica"
+		_ = wait.Retry(ctx, r.Log, action, wait.AnyError, publish) // it fails only when ctx ends
 		if !wait.For(ctx, 10*r.pollInterval()) {
 			return nil
 		}

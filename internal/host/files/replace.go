@@ -1,15 +1,22 @@
 package files
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 )
 
 // Replace replaces a file atomically, so that it has either the old or the new content after a crash.
-func Replace(path string, content []byte, mode fs.FileMode) (err error) {
+func Replace(path string, content []byte, mode fs.FileMode) error {
+	return ReplaceFrom(path, bytes.NewReader(content), mode)
+}
+
+// ReplaceFrom is [Replace] for content that need not fit into memory.
+func ReplaceFrom(path string, content io.Reader, mode fs.FileMode) (err error) {
 	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
@@ -28,10 +35,10 @@ func Replace(path string, content []byte, mode fs.FileMode) (err error) {
 	return syncDir(filepath.Dir(path))
 }
 
-func writeAndClose(f *os.File, content []byte, mode fs.FileMode) error {
+func writeAndClose(f *os.File, content io.Reader, mode fs.FileMode) error {
 	err := f.Chmod(mode)
 	if err == nil {
-		_, err = f.Write(content)
+		_, err = io.Copy(f, content)
 	}
 	if err == nil {
 		err = f.Sync()

@@ -142,7 +142,7 @@ func (t *Tracker) Run(ctx context.Context) {
 }
 
 func (t *Tracker) follow(ctx context.Context, name string, n *tracked) {
-	retryPause := MinTTL
+	var retryPause time.Duration
 	for {
 		select {
 		case t.lookups <- struct{}{}:
@@ -157,10 +157,10 @@ func (t *Tracker) follow(ctx context.Context, name string, n *tracked) {
 		t.record(name, n, a)
 		pause := a.TTL
 		if a.Err == nil {
-			retryPause = MinTTL
+			retryPause = 0
 		} else {
+			retryPause = wait.Backoff(retryPause, MinTTL, maxRetryPause)
 			pause = retryPause
-			retryPause = min(2*retryPause, maxRetryPause)
 		}
 		if !wait.For(ctx, pause) {
 			return

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/host/files"
 )
 
 // Options configures a [Lab].
@@ -253,11 +254,7 @@ func (l *Lab) writeManifest() error {
 	if err != nil {
 		return err
 	}
-	tmp := l.manifest() + ".tmp"
-	if err := os.WriteFile(tmp, append(b, '\n'), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(tmp, l.manifest())
+	return files.Replace(l.manifest(), append(b, '\n'), 0o600)
 }
 
 func (l *Lab) manifest() string { return filepath.Join(l.dir, "dev.json") }
