@@ -42,15 +42,15 @@ type featureParts struct {
 	external *external.Directory
 	ingress  *compile.Follower
 	history  *endpointhistory.History
-	lookups  *lookups.Exchange
-	demand   *demand.Exchange
+	lookups  *lookups.Service
+	demand   *demand.Service
 	health   *health.Monitor
 
 	signals  *loadreport.Store
 	drills   *drillrun.Runner
 	rollouts *rolloutrun.Runner
 	kube     *kubecluster.Cluster // nil without Kubernetes
-	load     *loadreport.Exchange
+	load     *loadreport.Service
 
 	queues     callQueues
 	xds        *xdsserver.Port
@@ -74,9 +74,8 @@ func (r *featureParts) openViews() error {
 	}
 	r.ingress = compile.NewFollower(r.catalog, cluster)
 	r.history = endpointhistory.New(r.clock.Now())
-	r.lookups = &lookups.Exchange{
-		Counter: counter.New(), Started: time.Now(), Zone: r.cfg.Zone, Members: r.members, Peers: r.peers,
-		Alive: r.gossip.Alive, Withdrawal: r.history.Withdrawal,
+	r.lookups = &lookups.Service{
+		Counter: counter.New(), Started: time.Now(), Zone: r.cfg.Zone, Exchange: r.exchange, Withdrawal: r.history.Withdrawal,
 	}
 	r.health = health.NewMonitor(r.catalog, r.log)
 	return errors.Join(
@@ -91,7 +90,7 @@ func (r *featureParts) openFailover() (err error) {
 	lookedUp := func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string {
 		return r.lookups.InRegion(ctx).Callers(since)
 	}
-	r.demand = demand.NewExchange(demand.Config{
+	r.demand = demand.NewService(demand.Config{
 		Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial, LookedUp: lookedUp,
 		Query: func(ctx context.Context, server, query string) (float64, error) {
 			return alarms.QueryNamed(ctx, r.cfg.AlarmCredentials, server, query)
@@ -105,8 +104,8 @@ func (r *featureParts) openFailover() (err error) {
 	const noPreviousDrill = ""
 	r.drills.CutOff(noPreviousDrill) // blocks the other regions again if the cache shows a running isolation drill
 	r.drills.LookedUp = lookedUp
-	r.drills.Calls = &callgraph.Exchange{
-		TrustDomain: r.info.TrustDomain, Catalog: r.catalog, Members: r.members, Peers: r.peers, Load: r.signals, External: r.external,
+	r.drills.Calls = &callgraph.Service{
+		TrustDomain: r.info.TrustDomain, Catalog: r.catalog, Exchange: r.exchange, Load: r.signals, External: r.external,
 	}
 	r.rollouts = &rolloutrun.Runner{
 		Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.signals, Log: r.log,
@@ -144,7 +143,7 @@ func (r *featureParts) clustersetIPs(name catalog.ServiceName) []netip.Addr {
 
 // openLoad builds what measures calls. It also knows the Services of the local Kubernetes cluster.
 func (r *featureParts) openLoad() error {
-	r.load = loadreport.NewExchange(loadreport.Config{
+	r.load = loadreport.NewService(loadreport.Config{
 		Store: r.signals, Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
 		Members: r.members, Dial: r.dialAfterReplication, Metrics: r.metrics, Names: serviceNames{r},
 	})

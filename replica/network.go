@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/host/sockets"
+	"github.com/federator/federator/peering/exchange"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
 )
@@ -26,6 +27,7 @@ type network struct {
 	importer  *replication.Importer // replicates the other regions
 	gossip    *gossip.Gossip
 	reach     *reach
+	exchange  *exchange.Exchange
 	authority *registry.Registry // the registry of regions, which the authority region keeps
 	rotator   *rotator.Rotator
 }
@@ -39,6 +41,7 @@ func openNetwork(ctx context.Context, s *storage) (*network, error) {
 		return nil, err
 	}
 	r.reach = &reach{members: r.members, gossip: r.gossip, importer: r.importer}
+	r.exchange = &exchange.Exchange{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive}
 	r.authority = &registry.Registry{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs,
 		Answers: r.reach.answers, Silent: r.reach.silent, Log: r.log,

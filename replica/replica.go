@@ -37,7 +37,7 @@ import (
 type Replica struct {
 	*sources
 
-	outside   *outside.Exchange
+	outside   *outside.Service
 	dns       *dns.Server // nil unless the replica serves DNS
 	publicDNS *dns.Server // nil unless the replica serves the public zone
 	socket    localSocket

@@ -34,9 +34,7 @@ func openServing(ctx context.Context, s *sources) (*Replica, error) {
 
 // openOutside builds the server that a team's own DNS provider polls.
 func (r *Replica) openOutside() error {
-	r.outside = &outside.Exchange{
-		Server: outside.NewServer(r.catalog, r.completeness, r.log), Members: r.members, Peers: r.peers, Alive: r.gossip.Alive,
-	}
+	r.outside = &outside.Service{Server: outside.NewServer(r.catalog, r.completeness, r.log), Exchange: r.exchange}
 	r.drills.Polls = r.outside.PollsOf
 	return r.metrics.Register(r.outside.Server.Collector())
 }

@@ -37,7 +37,7 @@ func Gaps(s *catalog.Service, c *catalog.Conditions) (gaps []Gap) {
 			}
 		case !slices.Contains(serving, region): // the queries of the regions that serve its clients count them
 		case !isQueried:
-			gaps = append(gaps, Gap{Found: region + " has not queried its load yet, or runs an earlier release"})
+			gaps = append(gaps, Gap{Found: region + " has not queried its load yet"})
 		case queried.Problem != "":
 			gaps = append(gaps, Gap{
 				Found:  fmt.Sprintf("the query of its load fails in %s: %s", region, queried.Problem),

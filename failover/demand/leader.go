@@ -22,7 +22,7 @@ const (
 )
 
 // lead publishes the region's demand.
-func (x *Exchange) lead(ctx context.Context) {
+func (x *Service) lead(ctx context.Context) {
 	for wait.Poll(ctx, pollEvery) {
 		if x.needed.Load() && x.awaitPrevious(ctx) {
 			x.publish(ctx)
@@ -32,7 +32,7 @@ func (x *Exchange) lead(ctx context.Context) {
 
 // awaitPrevious waits until the table has what the region published before, or until no replica is known to have that. To publish
 // earlier would tell all regions that this one has no demand.
-func (x *Exchange) awaitPrevious(ctx context.Context) bool {
+func (x *Service) awaitPrevious(ctx context.Context) bool {
 	for began := time.Now(); !x.table.has(x.Region) && !x.isFirst.Load() && time.Since(began) < warmUp; {
 		if !wait.Poll(ctx, pollEvery) {
 			return false
@@ -42,7 +42,7 @@ func (x *Exchange) awaitPrevious(ctx context.Context) bool {
 }
 
 // publish runs until ctx ends, or no policy declares a capacity.
-func (x *Exchange) publish(ctx context.Context) {
+func (x *Service) publish(ctx context.Context) {
 	siblings := siblingClients{}
 	defer siblings.keep(nil)
 	defer x.withdraw()
@@ -84,7 +84,7 @@ func (x *Exchange) publish(ctx context.Context) {
 }
 
 // lookups returns a note for each service with a capacity, and each region whose clients have looked it up here.
-func (x *Exchange) lookups(ctx context.Context) notes {
+func (x *Service) lookups(ctx context.Context) notes {
 	noted, cond := notes{}, x.Catalog.Conditions()
 	for name, regions := range x.LookedUp(ctx, time.Now().Add(-lookupsFor)) {
 		if policy, _ := cond.Policy(name); policy.Capacity == nil || x.Catalog.Service(name) == nil {
@@ -97,7 +97,7 @@ func (x *Exchange) lookups(ctx context.Context) notes {
 	return noted
 }
 
-func (x *Exchange) withdraw() {
+func (x *Service) withdraw() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.publication = nil
@@ -105,7 +105,7 @@ func (x *Exchange) withdraw() {
 
 // measureRegion adds up the rates of the replicas that answer. The clients of any other move to them within seconds,
 // which is sooner than a published rate falls.
-func (x *Exchange) measureRegion(ctx context.Context, siblings siblingClients) rates {
+func (x *Service) measureRegion(ctx context.Context, siblings siblingClients) rates {
 	ctx, cancel := context.WithTimeout(ctx, siblingTimeout)
 	defer cancel()
 	replicas := x.Members.Siblings()

@@ -15,7 +15,7 @@ import (
 const maxRecalls = 3
 
 // GetCopy implements [demandpb.DemandServer].
-func (x *Exchange) GetCopy(_ context.Context, r *demandpb.GetCopyRequest) (*demandpb.Copy, error) {
+func (x *Service) GetCopy(_ context.Context, r *demandpb.GetCopyRequest) (*demandpb.Copy, error) {
 	exists := x.table.has(r.GetRegion())
 	published, noted := x.table.of(r.GetRegion())
 	services := encoder{}
@@ -26,7 +26,7 @@ func (x *Exchange) GetCopy(_ context.Context, r *demandpb.GetCopyRequest) (*dema
 }
 
 // recall asks other replicas for their copy of a region's demand. It returns false if it must be tried again.
-func (x *Exchange) recall(ctx context.Context, region string) bool {
+func (x *Service) recall(ctx context.Context, region string) bool {
 	var replicas []catalog.Replica
 	reach := x.Catalog.Conditions().Reach
 	for _, other := range x.Members.Others() {
@@ -53,7 +53,7 @@ func (x *Exchange) recall(ctx context.Context, region string) bool {
 	return answers > 0 || isAlone
 }
 
-func (x *Exchange) copyOf(ctx context.Context, replica catalog.Replica, region string) (*demandpb.Copy, error) {
+func (x *Service) copyOf(ctx context.Context, replica catalog.Replica, region string) (*demandpb.Copy, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn, closer, err := x.Dial(ctx, replica)

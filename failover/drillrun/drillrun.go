@@ -82,7 +82,7 @@ type Runner struct {
 	// AlarmCredentials is the path of the file with the credentials of alarms, or "".
 	AlarmCredentials string
 	// Calls has the call graph and the reports of the region's clients. Without it, no calls are judged.
-	Calls *callgraph.Exchange
+	Calls *callgraph.Service
 	// Tests sends the test requests of policies, and LookedUp has the services that were looked up in the region since a time.
 	// Both are required with Calls.
 	Tests    *testrequests.Sender

@@ -96,7 +96,7 @@ func (r *rehearsal) isBad(at time.Time) bool {
 }
 
 // report sends the golden signals of the last interval.
-func (r *rehearsal) report(to *loadreport.Exchange) {
+func (r *rehearsal) report(to *loadreport.Service) {
 	rows := map[signals.Key]*signals.Counts{}
 	for ago := signals.ReportInterval; ago > 0; ago -= time.Second {
 		at, region := time.Now().Add(-ago), "us-west"
@@ -140,7 +140,7 @@ func (r *rehearsal) report(to *loadreport.Exchange) {
 func (r *rehearsal) run() drill.Report {
 	const before = time.Minute
 	time.Sleep(time.Duration(r.random.IntN(5)) * time.Second)
-	load := loadreport.NewExchange(loadreport.Config{Store: loadreport.NewStore(), Region: "us-west", Metrics: prometheus.NewRegistry()})
+	load := loadreport.NewService(loadreport.Config{Store: loadreport.NewStore(), Region: "us-west", Metrics: prometheus.NewRegistry()})
 	r.began = time.Now().Add(before + time.Duration(r.random.IntN(5))*time.Second)
 	v := standing(catalog.DrillRunning)
 	v.Begun = r.began

@@ -47,7 +47,7 @@ func Forecast(s *catalog.Service, during *catalog.Conditions, scope catalog.Scop
 		return nil
 	case !polls.Complete:
 		return &Obstacle{fmt.Sprintf("it is unknown whether a provider polls %s, because not all of its replicas answered", scope.Region),
-			"see federator check, and upgrade the replicas of earlier releases"}
+			"see federator check"}
 	}
 	return &Obstacle{fmt.Sprintf("no provider has polled %s in the last %s", scope.Region, brief.Span(pollWindow)), route}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/outsidepb"
 	"github.com/federator/federator/internal/scrape"
-	"github.com/federator/federator/peering/membership"
+	"github.com/federator/federator/peering/exchange"
 )
 
 // askTimeout is how long the replicas of a region may take to list their polls.
@@ -27,18 +27,15 @@ type Polls struct {
 	Complete bool
 }
 
-// Exchange collects the polls of a region's replicas, and tells other replicas about those of its own.
-type Exchange struct {
+// Service collects the polls of a region's replicas, and tells other replicas about those of its own.
+type Service struct {
 	outsidepb.UnimplementedPollsServer
-	Server  *Server
-	Members *membership.Members
-	Peers   *membership.Peers
-	// Alive knows only the replicas of this region.
-	Alive func(replica string) bool
+	Server *Server
+	*exchange.Exchange
 }
 
 // Feature returns the service that the other replicas call, and the state for check.
-func (x *Exchange) Feature() feature.Feature {
+func (x *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Register: func(r grpc.ServiceRegistrar) { outsidepb.RegisterPollsServer(r, x) },
 		Snapshot: x.Server.snapshot,
@@ -46,31 +43,29 @@ func (x *Exchange) Feature() feature.Feature {
 }
 
 // ListPolls implements [outsidepb.PollsServer].
-func (x *Exchange) ListPolls(context.Context, *outsidepb.ListPollsRequest) (*outsidepb.PollList, error) {
+func (x *Service) ListPolls(context.Context, *outsidepb.ListPollsRequest) (*outsidepb.PollList, error) {
 	return x.Server.list(), nil
 }
 
 // PollsOf asks the replicas of a region, unless no service has opted in.
-func (x *Exchange) PollsOf(ctx context.Context, region string) Polls {
+func (x *Service) PollsOf(ctx context.Context, region string) Polls {
 	if !anyOptedIn(x.Server.catalog.Conditions()) {
 		return Polls{Complete: true}
 	}
 	polls := Polls{Last: map[catalog.ServiceName]time.Time{}, LastLeave: map[catalog.ServiceName]time.Time{}}
 	self := x.Members.Self
-	others := slices.DeleteFunc(membership.Distinct(x.Members.Of(region)), func(r catalog.Replica) bool {
-		return region == self.Region && (r.Name == self.Name || !x.Alive(r.Name))
+	others := slices.DeleteFunc(exchange.Replicas(x.Members.Of(region)), func(s exchange.Source) bool {
+		return region == self.Region && (s.Replica == self.Name || !x.Alive(s.Replica))
 	})
 	polls.Complete = region == self.Region || len(others) > 0
 	if region == self.Region {
 		polls.add(x.Server.list(), time.Now())
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	asked := time.Now() // an earlier time than that of the answers, so that no poll seems more recent than it is
-	ask := func(ctx context.Context, _ catalog.Replica, conn *grpc.ClientConn) (*outsidepb.PollList, error) {
+	ask := func(ctx context.Context, conn *grpc.ClientConn, _ exchange.Source) (*outsidepb.PollList, error) {
 		return outsidepb.NewPollsClient(conn).ListPolls(ctx, &outsidepb.ListPollsRequest{})
 	}
-	for _, reply := range membership.AskEach(ctx, x.Peers.Client, others, ask) {
+	for _, reply := range exchange.Ask(ctx, x.Exchange, others, askTimeout, ask) {
 		polls.Complete = polls.Complete && reply.Err == nil
 		polls.add(reply.Answer, asked)
 	}

@@ -52,7 +52,7 @@ type simRegion struct {
 	reach catalog.Reach
 
 	catalog  *catalog.Catalog
-	exchange *demand.Exchange
+	exchange *demand.Service
 	stop     func()
 	down     bool
 	// served has what its endpoints received in each of the last seconds.
@@ -106,7 +106,7 @@ func (f *simFederation) close() {
 func (r *simRegion) start() {
 	r.catalog = catalog.New(r.name, r.f.regions[0].name)
 	r.learn()
-	exchange := demand.NewExchange(demand.Config{
+	exchange := demand.NewService(demand.Config{
 		Region: r.name, Catalog: r.catalog, Members: r, Dial: r.f.dial, LookedUp: r.lookedUp, Query: r.query,
 	})
 	ctx, cancel := context.WithCancel(r.f.t.Context())

@@ -32,7 +32,7 @@ func (s *Server) Endpoints(ctx context.Context, r *pb.EndpointsRequest) (*pb.End
 		index         int // in backend.Set.Endpoints
 	}
 	var checkErrors map[string]map[string]string
-	if exchange := snapshotOf[*checkerrors.Exchange](s); exchange != nil {
+	if exchange := snapshotOf[*checkerrors.Service](s); exchange != nil {
 		checkErrors = exchange.Of(ctx, service)
 	}
 	var positions []position

@@ -46,7 +46,7 @@ func BenchmarkGoldenSignals(b *testing.B) {
 		return float64(m.HeapAlloc) / (1 << 20)
 	}
 	before := heap()
-	x := NewExchange(Config{Store: NewStore(), Metrics: prometheus.NewRegistry()})
+	x := NewService(Config{Store: NewStore(), Metrics: prometheus.NewRegistry()})
 	s := x.Store
 	s.epoch = s.epoch.Add(-Retention)
 	now := s.second(time.Now())

@@ -26,9 +26,9 @@ type selection struct {
 	newest bool
 	// others is what the other regions contribute. If it is nil, that is their summaries.
 	others *otherRegions
-	// saturation selects that too, and ownSaturation is true if all replicas of this region have it. byEndpoint is true
-	// if traffic is told apart by its endpoints, which retries, ejections and circuit breakers do not have.
-	saturation, ownSaturation, byEndpoint bool
+	// saturation selects that too. byEndpoint is true if traffic is told apart by its endpoints, which
+	// retries, ejections and circuit breakers do not have.
+	saturation, byEndpoint bool
 }
 
 func (s selection) acceptsGolden(k *signals.Key) bool {
@@ -77,8 +77,8 @@ func (s *Store) collect(selected selection, window time.Duration, into func(Key)
 	if selected.saturation {
 		s.collectSaturation(selected, window, into)
 	}
+	into = selected.notingClients(into)
 	s.collectLoad(selected, window, into)
-	own := selected.notingClients(into, selected.ownSaturation)
 	from, to, begin, end := s.period(selected.query(s, goldenWindow(window)))
 	var counts signals.Counts
 	s.golden.tableFor(selected).each(selected.service, func(k goldenKey, one *series) {
@@ -88,11 +88,11 @@ func (s *Store) collect(selected selection, window time.Duration, into func(Key)
 		counts.Reset()
 		one.sumInto(&counts, one.steadyStart(from, to), to)
 		if !counts.IsZero() {
-			own(loadKeyOf(k.Key)).addGolden(&k.Key, &counts, end.Sub(begin))
+			into(loadKeyOf(k.Key)).addGolden(&k.Key, &counts, end.Sub(begin))
 		}
 	})
 	for _, summary := range selected.others.golden {
-		summary.collect(selected, selected.notingClients(into, summary.saturation != nil))
+		summary.collect(selected, into)
 	}
 }
 
@@ -100,18 +100,16 @@ func (s *Store) collectLoad(selected selection, window time.Duration, into func(
 	if selected.plaintext || selected.routes {
 		return
 	}
-	add := func(into func(Key) *Rates, k Key, c Counts, period time.Duration) {
+	add := func(k Key, c Counts, period time.Duration) {
 		if c = selected.counted(c); (c.Requests > 0 || c.Timed > 0) && selected.accept(k) {
 			into(k).addLoad(k.Kind, c, period)
 		}
 	}
 	from, to, begin, end := s.period(selected.query(s, window))
-	own := selected.notingClients(into, selected.ownSaturation)
-	s.loads.each(selected.service, func(k Key, one *series) { add(own, k, one.sum(from, to), end.Sub(begin)) })
+	s.loads.each(selected.service, func(k Key, one *series) { add(k, one.sum(from, to), end.Sub(begin)) })
 	for _, summary := range selected.others.loads {
-		remote := selected.notingClients(into, selected.others.hasSaturation(summary.Region))
 		for _, row := range summary.Rows {
-			add(remote, row.Key, row.Total, summary.Window)
+			add(row.Key, row.Total, summary.Window)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func deflate(answer *loadpb.SummaryResponse) (*loadpb.SummaryResponse, error) {
 	return &loadpb.SummaryResponse{Deflated: out.Bytes()}, err
 }
 
-// askForSummary returns the plain answer of a replica, whether or not its release compresses it.
+// askForSummary returns the plain answer of a replica, whether or not it was compressed.
 func askForSummary(ctx context.Context, client loadpb.LoadExchangeClient, r *loadpb.SummaryRequest) (*loadpb.SummaryResponse, error) {
 	answer, err := client.Summary(ctx, r)
 	if err != nil || len(answer.GetDeflated()) == 0 {

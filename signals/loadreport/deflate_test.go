@@ -22,7 +22,7 @@ import (
 )
 
 // callHundredServices reports five seconds of one Envoy, which calls 100 services in three zones about once a second each.
-func callHundredServices(x *Exchange, random *rand.Rand) {
+func callHundredServices(x *Service, random *rand.Rand) {
 	var loads Rows
 	report := reportOf("front", "west")
 	for i := range 100 {
@@ -130,7 +130,7 @@ func TestAskForSummaryRefusesWhatItCannotInflate(t *testing.T) {
 }
 
 func BenchmarkSummary(b *testing.B) {
-	x := NewExchange(Config{Store: NewStore(), Metrics: prometheus.NewRegistry()})
+	x := NewService(Config{Store: NewStore(), Metrics: prometheus.NewRegistry()})
 	callHundredServices(x, rand.New(rand.NewPCG(1, 2)))
 	for _, deflated := range []bool{false, true} {
 		b.Run(fmt.Sprint("deflated=", deflated), func(b *testing.B) {

@@ -29,7 +29,7 @@ func empty(reason, format string, args ...any) *loadpb.Empty {
 }
 
 // explainEmpty says why a request has no rows.
-func (x *Exchange) explainEmpty(r *loadpb.TopRequest, selected selection, window time.Duration, answer *loadpb.TopResponse) *loadpb.Empty {
+func (x *Service) explainEmpty(r *loadpb.TopRequest, selected selection, window time.Duration, answer *loadpb.TopResponse) *loadpb.Empty {
 	filter := r.GetFilter()
 	service := selected.service
 	covered := shortDuration(min(window, answer.GetPeriods()[0].GetCovered().AsDuration()))
@@ -97,7 +97,7 @@ func shortDuration(d time.Duration) string {
 }
 
 // keysOf returns the traffic that a valid filter selects, by service, caller and client region.
-func (x *Exchange) keysOf(filter *loadpb.Key, window time.Duration) map[Key]*Rates {
+func (x *Service) keysOf(filter *loadpb.Key, window time.Duration) map[Key]*Rates {
 	selected, _ := x.selectionOf(filter)
 	return groupRates(x.Store, selected, window, func(k Key) Key {
 		return Key{Service: k.Service, Caller: k.Caller, ClientRegion: k.ClientRegion}
@@ -105,7 +105,7 @@ func (x *Exchange) keysOf(filter *loadpb.Key, window time.Duration) map[Key]*Rat
 }
 
 // parentsOf returns the services for which a service answers: those with such traffic, or else those with such a route.
-func (x *Exchange) parentsOf(version catalog.ServiceName, window time.Duration) (parents []string) {
+func (x *Service) parentsOf(version catalog.ServiceName, window time.Duration) (parents []string) {
 	for k := range x.keysOf(&loadpb.Key{Version: version.String()}, window) {
 		parents = append(parents, k.Service.String())
 	}

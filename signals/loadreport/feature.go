@@ -10,7 +10,7 @@ import (
 )
 
 // Feature returns what a replica runs and serves for load reports.
-func (x *Exchange) Feature() feature.Feature {
+func (x *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Run: []func(context.Context) error{x.Run},
 		Snapshot: func() feature.Snapshot {

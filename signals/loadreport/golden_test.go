@@ -140,7 +140,7 @@ func TestPercentilesOfThreeRegionsComeFromMergedHistograms(t *testing.T) {
 func TestRetriesInLoadReportsAreNotAddedToTheSignals(t *testing.T) {
 	inNetwork(t, []string{"west-0", "west-1", "east-0"}, func(n *network) {
 		everyFiveSeconds(70*time.Second, func() {
-			// One Envoy tries each failing request six times. Another of the same identity has an old bootstrap.
+			// One Envoy tries each failing request six times. Another of the same identity sends no golden signals.
 			failed := answered("a", 50, time.Second)
 			failed.Status2xx, failed.Status5xx, failed.Errors = 0, 50, 50
 			retried, old := row("web", "a", 300, 300), row("web", "a", 25, 0)
@@ -202,26 +202,6 @@ func TestTopKeepsKindsApartAndLeavesOutWhatIsUnknown(t *testing.T) {
 		edges := n.replicas["west-0"].Store.Plaintext()
 		if len(edges) != 1 || edges[Edge{Destination{signals.Federated, shop}, id("web"), "west"}] == nil {
 			t.Errorf("expected one plaintext edge, found %v", edges)
-		}
-	})
-}
-
-func TestAReleaseWithoutGoldenSignalsIsNamedAndItsLoadReportsCount(t *testing.T) {
-	inNetwork(t, []string{"west-0", "west-1", "east-0"}, func(n *network) {
-		n.downgrade("west-1")
-		n.downgrade("east-0")
-		everyFiveSeconds(time.Minute, func() {
-			n.replicas["west-0"].ReceiveGolden(reportOf("web", "west", answered("a", 5, time.Second)))
-			n.replicas["west-1"].Receive(Rows{row("old", "a", 50, 0)}, 0)
-			n.replicas["east-0"].Receive(Rows{row("old", "a", 500, 0)}, 0)
-		})
-		answer := n.top("west-0", &loadpb.TopRequest{})
-		gaps := answer.GetGaps()
-		if len(gaps) != 2 || !gaps[0].GetPartial() || gaps[1].GetReplica() != "west-1" || !near(answer.GetTotal().GetRequestsPerSecond(), 111) {
-			t.Errorf("expected 111 requests a second and two partial gaps, found %v", answer)
-		}
-		if n.replicas["west-0"].Store.Recovering(time.Now(), time.Now()) {
-			t.Error("expected an earlier release not to count as an interruption of the load reports")
 		}
 	})
 }
@@ -308,7 +288,7 @@ func TestARolloutCanReadAStepOfAnHourAgo(t *testing.T) {
 }
 
 // scrapeMetrics returns the number of lines of a replica's metrics that have all the texts, and the sum of their values.
-func scrapeMetrics(t *testing.T, x *Exchange, texts ...string) (series int, sum float64) {
+func scrapeMetrics(t *testing.T, x *Service, texts ...string) (series int, sum float64) {
 	t.Helper()
 	page := httptest.NewRecorder()
 	promhttp.HandlerFor(x.Metrics.(prometheus.Gatherer), promhttp.HandlerOpts{}).ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
@@ -394,7 +374,7 @@ func TestTheIdentityWithTheMostBytesLosesItsOldestCounts(t *testing.T) {
 
 func TestGoldenMetricsAreBoundedAndLoseNoRequest(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
-	x := NewExchange(Config{Store: NewStore(), Metrics: registry})
+	x := NewService(Config{Store: NewStore(), Metrics: registry})
 	x.goldenMetrics.totals.limits = labelLimits{named: 10, namedPerOwner: 3, all: 25, allPerOwner: 12}
 	for i := range 100 {
 		r := answered("a", 1, time.Second)
@@ -459,7 +439,7 @@ func TestARateIsSteadyAlthoughReportsJitter(t *testing.T) {
 }
 
 // AddGolden counts golden signals that were reported at a time. It may change the report's rows.
-// A replica calls [Exchange.ReceiveGolden], which also passes them on.
+// A replica calls [Service.ReceiveGolden], which also passes them on.
 func (s *Store) AddGolden(at time.Time, report signals.Report) {
 	_, entries := prepare(report, nil)
 	s.admitGolden(at, entries)

@@ -26,11 +26,10 @@ type goldenSummary struct {
 	region  string
 	version uint64
 	// at is when the region last confirmed this version.
-	at      time.Time
-	window  time.Duration
-	rows    []entry[signals.Key, packed]
-	dropped uint64
-	// saturation is nil if the region runs a release without it.
+	at         time.Time
+	window     time.Duration
+	rows       []entry[signals.Key, packed]
+	dropped    uint64
 	saturation []entry[Key, packed]
 }
 
@@ -114,12 +113,12 @@ func (g *goldenStore) versionOf(region string) uint64 {
 	return g.summaries[region].version
 }
 
-// setSummary stores the answer of another region. It is nil if that runs a release without golden signals.
+// setSummary stores the answer of another region.
 func (g *goldenStore) setSummary(region string, encoded *loadpb.GoldenSummary) {
 	fresh := decodeGoldenSummary(encoded, region)
 	g.summariesMu.Lock()
 	defer g.summariesMu.Unlock()
-	if encoded != nil && encoded.GetWindow() == nil { // unchanged
+	if encoded.GetWindow() == nil { // unchanged
 		fresh = g.summaries[region]
 	}
 	fresh.at = time.Now()

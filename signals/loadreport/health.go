@@ -72,7 +72,7 @@ func trafficOf(rates *Rates) health.Traffic {
 }
 
 // PlaintextCalls returns the calls that Envoys have made in plaintext, and which reports are missing.
-func (x *Exchange) PlaintextCalls() (calls []*livepb.PlaintextCall, gaps []string) {
+func (x *Service) PlaintextCalls() (calls []*livepb.PlaintextCall, gaps []string) {
 	for edge, rates := range x.Store.Plaintext() {
 		if edge.Kind == signals.External { // calls to the outside never use mTLS
 			continue

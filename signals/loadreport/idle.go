@@ -46,7 +46,7 @@ func mayHold(ctx context.Context) bool {
 }
 
 // hold waits for an arrival, but at most for holdFor, and never delays a shutdown.
-func (x *Exchange) hold(ctx context.Context, arrived <-chan struct{}) {
+func (x *Service) hold(ctx context.Context, arrived <-chan struct{}) {
 	select {
 	case <-arrived:
 	case <-time.After(holdFor):

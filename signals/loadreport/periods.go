@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/peering/exchange"
 )
 
 // The summaries of other regions cover their last 10 seconds. For any other window, Top asks each region. Where a
@@ -33,14 +34,8 @@ func (s *Store) summarized() *otherRegions {
 	return &otherRegions{loads: s.Summaries(), golden: s.golden.otherRegions(), reasons: map[string]string{}}
 }
 
-// hasSaturation reports whether the release of a region has saturation.
-func (o *otherRegions) hasSaturation(region string) bool {
-	i := slices.IndexFunc(o.golden, func(s goldenSummary) bool { return s.region == region })
-	return i >= 0 && o.golden[i].saturation != nil
-}
-
 // lend lets Top use the connection to a source, until the result is called.
-func (x *Exchange) lend(from source, client loadpb.LoadExchangeClient) (takeBack func()) {
+func (x *Service) lend(from exchange.Source, client loadpb.LoadExchangeClient) (takeBack func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.connected[from] = client
@@ -54,7 +49,7 @@ func (x *Exchange) lend(from source, client loadpb.LoadExchangeClient) (takeBack
 }
 
 // askRegions returns the traffic of the other regions to a service, or to all, within a window.
-func (x *Exchange) askRegions(ctx context.Context, service catalog.ServiceName, window time.Duration) *otherRegions {
+func (x *Service) askRegions(ctx context.Context, service catalog.ServiceName, window time.Duration) *otherRegions {
 	others := x.Store.summarized()
 	if window == SummaryWindow {
 		return others
@@ -68,7 +63,7 @@ func (x *Exchange) askRegions(ctx context.Context, service catalog.ServiceName, 
 	var asking sync.WaitGroup
 	x.mu.Lock()
 	for i, summary := range others.loads {
-		if client := x.connected[source{region: summary.Region}]; client != nil {
+		if client := x.connected[exchange.Source{Region: summary.Region}]; client != nil {
 			asking.Go(func() { answers[i], _ = askForSummary(ctx, client, request) })
 		}
 	}
@@ -76,21 +71,18 @@ func (x *Exchange) askRegions(ctx context.Context, service catalog.ServiceName, 
 	asking.Wait()
 	for i, answer := range answers {
 		region := others.loads[i].Region
-		switch {
-		case answer == nil:
+		if answer == nil {
 			others.reasons[region] = "it did not answer in time"
-		case !answer.GetOfWindow():
-			others.reasons[region] = "it runs a release that shares no other period"
-		default:
-			others.loads[i] = decodeSummary(answer, region, time.Now())
-			others.golden = slices.DeleteFunc(others.golden, func(s goldenSummary) bool { return s.region == region })
-			others.golden = append(others.golden, decodeGoldenSummary(answer.GetGolden(), region))
+			continue
 		}
+		others.loads[i] = decodeSummary(answer, region, time.Now())
+		others.golden = slices.DeleteFunc(others.golden, func(s goldenSummary) bool { return s.region == region })
+		others.golden = append(others.golden, decodeGoldenSummary(answer.GetGolden(), region))
 	}
 	return others
 }
 
-// summaryOfWindow answers [Exchange.askRegions]. Its rows have only plain sums, on which no decision may rest.
+// summaryOfWindow answers [Service.askRegions]. Its rows have only plain sums, on which no decision may rest.
 func (s *Store) summaryOfWindow(r *loadpb.SummaryRequest) (*loadpb.SummaryResponse, error) {
 	window := r.GetWindow().AsDuration()
 	service, err := catalog.ParseServiceName(r.GetService())
@@ -112,7 +104,7 @@ func (s *Store) summaryOfWindow(r *loadpb.SummaryRequest) (*loadpb.SummaryRespon
 	}
 	summary.Rows = summary.Rows[:min(len(summary.Rows), MaxSummaryRows)]
 	out := encodeSummary(summary)
-	out.OfWindow = true
+	out.OfWindow = true // which a replica of release 0.7.0 requires
 	out.Golden = s.summarizeGolden(service, goldenWindow(window))
 	out.Golden.Dropped += dropped
 	return out, nil
@@ -129,7 +121,7 @@ func goldenWindow(window time.Duration) time.Duration {
 }
 
 // periods returns what the figures of each region cover, this region first.
-func (x *Exchange) periods(window time.Duration, others *otherRegions) []*loadpb.Period {
+func (x *Service) periods(window time.Duration, others *otherRegions) []*loadpb.Period {
 	period := func(region string, covered time.Duration, reason string) *loadpb.Period {
 		if reason == "" && covered < min(window.Truncate(time.Second), Retention-2*coarseStep) {
 			reason = "the replica that answered for it has started since, and keeps reports only in memory"

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/internal/api/loadpb"
@@ -38,9 +40,9 @@ func TestEveryRegionShowsTheSameErrorsForAWindow(t *testing.T) {
 				}
 			}
 		}
-		n.downgrade("east-0")
+		n.fail("east-0", status.Error(codes.Unavailable, "lost"))
 		if p := n.top("west-0", over(time.Minute)).GetPeriods()[1]; p.GetCovered().AsDuration() != SummaryWindow || p.GetReason() == "" {
-			t.Errorf("expected an earlier release to cover only its summary, found %v", p)
+			t.Errorf("expected a region that does not answer to cover only its summary, found %v", p)
 		}
 	})
 }

@@ -128,10 +128,6 @@ func TestUnknownSaturationIsNeverZero(t *testing.T) {
 				n.inProgress("west-1", "web", signals.Saturation{Unreported: 1})
 			})
 		}
-		n.downgrade("west-0")
-		n.downgrade("west-1")
-		expect("west-0", "nothing", proxyless)
-		expect("east-0", "nothing", proxyless)
 	})
 }
 

@@ -18,9 +18,9 @@ type saturationRates struct {
 	// These are mean numbers, and rates a second.
 	open, waiting, hanging, queued, connections, saturated float64
 	retries, overflows                                     float64
-	// reported is true if a client's replica has saturation, so that its absence means zero. envoys is true if that also
-	// holds for retries and ejections, and missing if another client's replica has none.
-	reported, envoys, missing bool
+	// reported is true if there is a client, so that the absence of saturation means zero. envoys is true if that also
+	// holds for retries and ejections.
+	reported, envoys bool
 }
 
 // meanOf returns the mean number of requests or connections that were open for so many milliseconds within a period.
@@ -42,14 +42,13 @@ func (r *saturationRates) count(s signals.Saturation, period time.Duration) {
 	})
 }
 
-// noteClient records what is known about a client, given whether the replicas of its region have saturation.
-func (r *saturationRates) noteClient(k Key, selected selection, reported bool) {
+// noteClient records what is known about a client.
+func (r *saturationRates) noteClient(k Key, selected selection) {
 	if k.Kind == Mirror {
 		return
 	}
-	r.reported = r.reported || reported
-	r.missing = r.missing || !reported
-	r.envoys = r.envoys || reported && k.Kind != GRPC && !selected.byEndpoint
+	r.reported = true
+	r.envoys = r.envoys || k.Kind != GRPC && !selected.byEndpoint
 }
 
 func (r *saturationRates) add(o *saturationRates) {
@@ -64,7 +63,6 @@ func (r *saturationRates) add(o *saturationRates) {
 	r.overflows += o.overflows
 	r.reported = r.reported || o.reported
 	r.envoys = r.envoys || o.envoys
-	r.missing = r.missing || o.missing
 }
 
 func (r *saturationRates) longestWait() time.Duration {
@@ -99,7 +97,7 @@ func (r *saturationRates) encode(tcp *loadpb.TCPRates) *loadpb.Saturation {
 	if use := r.sum.Fullest; use.Allowed > 0 {
 		out.Breaker = &loadpb.BreakerUse{Limit: use.Limit.String(), Used: uint32(use.Used), Allowed: uint32(use.Allowed), Percent: 100 * use.Share()}
 	}
-	complete := r.envoys && !r.missing && r.sum.Unreported == 0
+	complete := r.envoys && r.sum.Unreported == 0
 	if complete || r.sum.Retries > 0 {
 		out.RetriesPerSecond = new(r.retries)
 	}

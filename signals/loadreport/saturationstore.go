@@ -14,7 +14,7 @@ import (
 )
 
 // Saturation comes both from load reports and with golden signals. It has a table, a journal and a part of the summary
-// of its own, because it has maxima beside sums, and because earlier releases must not get it.
+// of its own, because it has maxima beside sums.
 
 const (
 	maxSaturationBytes = 32 << 20
@@ -51,7 +51,7 @@ func newSaturationJournal(a *arrivals) *journal[Key, packed] {
 }
 
 // ReceiveSaturation counts what one client of this replica had in progress. caller is its SPIFFE ID.
-func (x *Exchange) ReceiveSaturation(caller, clientRegion string, proxyless bool, rows []signals.SaturationRow) {
+func (x *Service) ReceiveSaturation(caller, clientRegion string, proxyless bool, rows []signals.SaturationRow) {
 	if len(rows) == 0 {
 		return
 	}
@@ -78,7 +78,7 @@ func (x *Exchange) ReceiveSaturation(caller, clientRegion string, proxyless bool
 }
 
 // receiveOverflows counts the golden signals whose cause is a circuit breaker as saturation too.
-func (x *Exchange) receiveOverflows(rows []signals.Row) {
+func (x *Service) receiveOverflows(rows []signals.Row) {
 	for i := range rows {
 		if r := &rows[i]; r.Cause == signals.CircuitBreaker {
 			row := signals.SaturationRow{Kind: r.Kind, Service: r.Service, Version: r.Service}
@@ -145,17 +145,6 @@ func worstFirst(a, b *signals.Saturation) int {
 		cmp.Compare(b.Ejected, a.Ejected),
 		cmp.Compare(b.Open, a.Open),
 	)
-}
-
-// noteSaturation records whether the release of another replica of the region has saturation.
-func (x *Exchange) noteSaturation(from source, has bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if has {
-		delete(x.withoutSaturation, from)
-	} else {
-		x.withoutSaturation[from] = true
-	}
 }
 
 func encodeSaturationBatches(batches []batch[Key, packed], now time.Time) (out []*loadpb.GoldenBatch) {

@@ -13,7 +13,7 @@ import (
 const maxSaturatedRows = 5
 
 // selectSaturation adds the saturation to a selection, unless the request asks for what only finished requests have.
-func (x *Exchange) selectSaturation(selected *selection, r *loadpb.TopRequest) {
+func (x *Service) selectSaturation(selected *selection, r *loadpb.TopRequest) {
 	by := func(fields ...string) bool {
 		return slices.ContainsFunc(r.GetBy(), func(field string) bool { return slices.Contains(fields, field) })
 	}
@@ -21,37 +21,33 @@ func (x *Exchange) selectSaturation(selected *selection, r *loadpb.TopRequest) {
 	selected.saturation = !by("cause", "rule", "route") && f.GetRoute() == ""
 	selected.byEndpoint = len(r.GetBy()) == 0 || by("version", "region", "zone", "cluster") ||
 		f.GetVersion()+f.GetRegion()+f.GetZone()+f.GetCluster() != ""
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	selected.ownSaturation = len(x.withoutSaturation) == 0
 }
 
-// notingClients returns a function like into, which also records whether the clients' saturation is known.
-func (s selection) notingClients(into func(Key) *Rates, reported bool) func(Key) *Rates {
+// notingClients returns a function like into, which also records which kinds of clients there are.
+func (s selection) notingClients(into func(Key) *Rates) func(Key) *Rates {
 	if !s.saturation {
 		return into
 	}
 	return func(k Key) *Rates {
 		r := into(k)
-		r.saturation.noteClient(k, s, reported)
+		r.saturation.noteClient(k, s)
 		return r
 	}
 }
 
 // collectSaturation is the part of [Store.collect] for saturation.
 func (s *Store) collectSaturation(selected selection, window time.Duration, into func(Key) *Rates) {
-	own := selected.notingClients(into, selected.ownSaturation)
+	into = selected.notingClients(into)
 	from, to, begin, end := s.period(s.settled(selected.service, goldenWindow(window)))
 	s.eachSaturation(selected.service, from, to, func(k Key, one signals.Saturation) {
 		if selected.accept(k) {
-			own(k).saturation.count(one, end.Sub(begin))
+			into(k).saturation.count(one, end.Sub(begin))
 		}
 	})
-	remote := selected.notingClients(into, true)
 	for _, summary := range selected.others.golden {
 		for _, row := range summary.saturation {
 			if selected.accept(row.key) {
-				remote(row.key).saturation.count(row.counts.saturation(), summary.window)
+				into(row.key).saturation.count(row.counts.saturation(), summary.window)
 			}
 		}
 	}

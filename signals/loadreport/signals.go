@@ -26,7 +26,7 @@ func (s *Store) Signals(kind ClientKind, q Query) Usage {
 }
 
 // ReceiveSignals stores the signals in one report of a client of this replica. It may change rows.
-func (x *Exchange) ReceiveSignals(rows Rows) {
+func (x *Service) ReceiveSignals(rows Rows) {
 	now := time.Now()
 	rows = x.Store.admit(x.Store.signals, now, rows)
 	x.journal.addEach(now, len(rows), rows.entry)

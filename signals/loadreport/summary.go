@@ -139,7 +139,7 @@ func (s *Store) dropEmptySummary(region string) {
 }
 
 // Summaries returns the current summaries of the other regions, in the order of their names. A
-// region that is unreachable, or runs a release without load reports, has none.
+// region that is unreachable has none.
 func (s *Store) Summaries() (out []*Summary) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -36,7 +36,7 @@ var keyFields = map[string]func(to, from *Key){
 }
 
 // selectionOf returns the traffic that a filter selects.
-func (x *Exchange) selectionOf(f *loadpb.Key) (selection, error) {
+func (x *Service) selectionOf(f *loadpb.Key) (selection, error) {
 	namespace, wholeNamespace := strings.CutSuffix(f.GetService(), "/*")
 	var service, version catalog.ServiceName
 	var err error
@@ -78,7 +78,7 @@ type group struct {
 }
 
 // Top implements [loadpb.LoadServer].
-func (x *Exchange) Top(ctx context.Context, r *loadpb.TopRequest) (*loadpb.TopResponse, error) {
+func (x *Service) Top(ctx context.Context, r *loadpb.TopRequest) (*loadpb.TopResponse, error) {
 	selected, err := x.selectionOf(r.GetFilter())
 	if err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (x *Exchange) Top(ctx context.Context, r *loadpb.TopRequest) (*loadpb.TopRe
 }
 
 // causes returns the most frequent errors and refusals among the selected traffic, and then the unfinished calls.
-func (x *Exchange) causes(selected selection, window time.Duration) []*loadpb.TopRow {
+func (x *Service) causes(selected selection, window time.Duration) []*loadpb.TopRow {
 	accept := selected.accept
 	selected.accept = func(k Key) bool {
 		return (k.Cause.IsError() || k.Cause.IsRefusal() || k.Cause.IsUnfinished()) && accept(k)
@@ -201,7 +201,7 @@ func topRows(groups map[group]*Rates, limit int, compare func(a, b *Rates) int) 
 }
 
 // History implements [loadpb.LoadServer].
-func (x *Exchange) History(_ context.Context, r *loadpb.HistoryRequest) (*loadpb.HistoryResponse, error) {
+func (x *Service) History(_ context.Context, r *loadpb.HistoryRequest) (*loadpb.HistoryResponse, error) {
 	selected, err := x.selectionOf(r.GetFilter())
 	if err != nil {
 		return nil, err

@@ -1,6 +1,6 @@
 // Package callgraph says which services call which, as far as xDS clients have reported it.
 //
-//	loadreport ─> Exchange, which also asks one replica of each other region ─> Graph ─> drills, what-if, check
+//	loadreport ─> Service, which also asks one replica of each other region ─> Graph ─> drills, what-if, check
 //
 // Only a caller's own region knows its identity, because the summaries of load reports name no callers.
 package callgraph

@@ -18,7 +18,7 @@ import (
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/checkerrorspb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/peering/membership"
+	"github.com/federator/federator/peering/exchange"
 )
 
 const (
@@ -31,12 +31,11 @@ const (
 // Source returns the last errors of a service's failing endpoints in the local cluster, by the ID of the endpoint.
 type Source func(catalog.ServiceName) map[string]string
 
-// Exchange collects the errors of all clusters, and tells other replicas those of its own.
-type Exchange struct {
+// Service collects the errors of all clusters, and tells other replicas those of its own.
+type Service struct {
 	checkerrorspb.UnimplementedCheckErrorsServer
 	Sources []Source
-	Members *membership.Members
-	Peers   *membership.Peers
+	*exchange.Exchange
 
 	mu     sync.Mutex
 	recent map[catalog.SetKey]answer
@@ -47,8 +46,8 @@ type answer struct {
 	at     time.Time
 }
 
-// Feature returns the service that other replicas call. The operator API finds the exchange among the snapshots.
-func (x *Exchange) Feature() feature.Feature {
+// Feature returns the service that other replicas call. The operator API finds it among the snapshots.
+func (x *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Register: func(r grpc.ServiceRegistrar) { checkerrorspb.RegisterCheckErrorsServer(r, x) },
 		Snapshot: func() feature.Snapshot { return x },
@@ -56,10 +55,10 @@ func (x *Exchange) Feature() feature.Feature {
 }
 
 // Examine implements [feature.Snapshot]. It finds nothing.
-func (x *Exchange) Examine(*feature.Facts) []feature.Examination { return nil }
+func (x *Service) Examine(*feature.Facts) []feature.Examination { return nil }
 
 // List implements [checkerrorspb.CheckErrorsServer].
-func (x *Exchange) List(_ context.Context, r *checkerrorspb.ListRequest) (*checkerrorspb.ErrorList, error) {
+func (x *Service) List(_ context.Context, r *checkerrorspb.ListRequest) (*checkerrorspb.ErrorList, error) {
 	name, err := catalog.ParseServiceName(r.GetService())
 	if err != nil {
 		return nil, apierror.Invalid("%.300s", err)
@@ -76,14 +75,14 @@ func (x *Exchange) List(_ context.Context, r *checkerrorspb.ListRequest) (*check
 }
 
 // Of returns the known errors of a service, by cluster and then by the ID of the endpoint.
-func (x *Exchange) Of(ctx context.Context, s *catalog.Service) map[string]map[string]string {
+func (x *Service) Of(ctx context.Context, s *catalog.Service) map[string]map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	fails := func(h catalog.Health) bool { return h == catalog.Unhealthy || h == catalog.Degraded }
 	found := make([]map[string]string, len(s.Backends))
 	var asking sync.WaitGroup
 	for i, b := range s.Backends {
-		if slices.ContainsFunc(b.Health, fails) && x.Members.Catalog.Conditions().Reach[b.Region] == catalog.Reachable {
+		if slices.ContainsFunc(b.Health, fails) {
 			asking.Go(func() { found[i] = x.ofSet(ctx, b.Region, b.Set.SetKey) })
 		}
 	}
@@ -95,7 +94,7 @@ func (x *Exchange) Of(ctx context.Context, s *catalog.Service) map[string]map[st
 	return byCluster
 }
 
-func (x *Exchange) ofSet(ctx context.Context, region string, set catalog.SetKey) map[string]string {
+func (x *Service) ofSet(ctx context.Context, region string, set catalog.SetKey) map[string]string {
 	x.mu.Lock()
 	maps.DeleteFunc(x.recent, func(_ catalog.SetKey, a answer) bool { return time.Since(a.at) >= reuseFor })
 	known, isRecent := x.recent[set]
@@ -114,7 +113,7 @@ func (x *Exchange) ofSet(ctx context.Context, region string, set catalog.SetKey)
 }
 
 // askOwner returns nil if the owner does not answer. The caller then knows only that a check fails.
-func (x *Exchange) askOwner(ctx context.Context, region string, set catalog.SetKey) (list *checkerrorspb.ErrorList) {
+func (x *Service) askOwner(ctx context.Context, region string, set catalog.SetKey) (list *checkerrorspb.ErrorList) {
 	var owner string
 	x.Members.Catalog.Records(region, catalog.RecordCluster, func(r *catalog.Record) bool {
 		if r.Cluster.Name == set.Cluster {
@@ -127,9 +126,11 @@ func (x *Exchange) askOwner(ctx context.Context, region string, set catalog.SetK
 		list, _ = x.List(ctx, request)
 		return list
 	}
-	replicas := slices.DeleteFunc(x.Members.Of(region), func(r catalog.Replica) bool { return r.Name != owner })
-	list, _ = membership.Ask(ctx, x.Peers, replicas, askTimeout, func(ctx context.Context, conn *grpc.ClientConn) (*checkerrorspb.ErrorList, error) {
+	if owner == "" {
+		return nil
+	}
+	ask := func(ctx context.Context, conn *grpc.ClientConn, _ exchange.Source) (*checkerrorspb.ErrorList, error) {
 		return checkerrorspb.NewCheckErrorsClient(conn).List(ctx, request)
-	})
-	return list
+	}
+	return exchange.Ask(ctx, x.Exchange, []exchange.Source{{Region: region, Replica: owner}}, askTimeout, ask)[0].Answer
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // investigator is the snapshot before any other replica was asked.
-type investigator struct{ *Exchange }
+type investigator struct{ *Service }
 
 // Examine implements [feature.Snapshot] with the counts of this replica's Envoys.
 func (i investigator) Examine(facts *feature.Facts) []feature.Examination {

@@ -27,7 +27,7 @@ func BenchmarkReport(b *testing.B) {
 	view := ir.NewView(s.Catalog, xdsserver.TrustDomain)
 	view.Take(catalog.Changes{All: true}, time.Now())
 	r := envoystats.NewReader(view, nil).Borrow()
-	exchange := loadreport.NewExchange(loadreport.Config{Store: loadreport.NewStore(), Metrics: prometheus.NewRegistry()})
+	exchange := loadreport.NewService(loadreport.Config{Store: loadreport.NewStore(), Metrics: prometheus.NewRegistry()})
 	message := encode(metrics...)
 
 	run := func(name string, work func(caller string)) {

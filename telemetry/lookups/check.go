@@ -40,19 +40,19 @@ type Snapshot struct {
 	Failed     *Summary
 	Withdrawal func(catalog.ServiceName) (how string, at time.Time)
 
-	callers  map[catalog.ServiceName][]string
-	exchange *Exchange
+	callers map[catalog.ServiceName][]string
+	service *Service
 }
 
-func (x *Exchange) snapshot() *Snapshot {
+func (x *Service) snapshot() *Snapshot {
 	own := sync.OnceValue(func() *Summary { return x.ofReplica(&lookupspb.CollectRequest{OnlyCurrent: true}) })
-	return &Snapshot{Zone: x.Zone, Own: own, Withdrawal: x.Withdrawal, exchange: x}
+	return &Snapshot{Zone: x.Zone, Own: own, Withdrawal: x.Withdrawal, service: x}
 }
 
 // Investigate implements [health.Investigator]. A caching resolver asks each replica too rarely for one of them to notice.
 func (s *Snapshot) Investigate(ctx context.Context, _ map[health.Destination]health.Traffic) feature.Snapshot {
-	if s.exchange != nil {
-		s.Failed = s.exchange.ofRegions(ctx, &lookupspb.CollectRequest{OnlyFailed: true}, nil)
+	if s.service != nil {
+		s.Failed = s.service.ofRegions(ctx, &lookupspb.CollectRequest{OnlyFailed: true}, nil)
 	}
 	return s
 }

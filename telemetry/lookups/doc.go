@@ -1,6 +1,6 @@
 // Package lookups says which names clients look up in DNS. That is all that a replica sees of a plain client.
 //
-//	dns ─> counter ─> Exchange ─> top, the page, the metrics and other features
+//	dns ─> counter ─> Service ─> top, the page, the metrics and other features
 //	                     └─> check: names that are asked for in vain
 //
 // A lookup is not a call: resolvers cache answers, and clients keep connections. So lookups prove that a service has callers, and

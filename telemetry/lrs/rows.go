@@ -8,7 +8,7 @@ import (
 )
 
 // CountIn gives the report to the replica's store, from which it reaches the region.
-func (report Report) CountIn(exchange *loadreport.Exchange) {
+func (report Report) CountIn(exchange *loadreport.Service) {
 	kind := loadreport.GRPC
 	if report.Envoy {
 		kind = loadreport.Envoy

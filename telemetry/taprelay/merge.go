@@ -99,8 +99,6 @@ func (m *merger) add(e event) {
 	delete(m.awaited, e.replica)
 	switch {
 	case e.response != nil:
-	case status.Code(e.err) == codes.Unimplemented:
-		m.addGap(e.replica, "it runs a release without taps")
 	case status.Code(e.err) == codes.Unavailable:
 		m.addGap(e.replica, "it is unreachable or has stopped")
 	case e.err != nil:

@@ -17,16 +17,16 @@ import (
 func TestTheStreamNamesMissingReplicasAndKeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var replicas []catalog.Replica
-		for _, name := range []string{"own", "old", "slow", "busy"} {
+		for _, name := range []string{"own", "lost", "slow", "busy"} {
 			replicas = append(replicas, catalog.Replica{Name: name, Region: "west"})
 		}
-		own, old, slow, busy := nameOf(replicas[0]), nameOf(replicas[1]), nameOf(replicas[2]), nameOf(replicas[3])
+		own, lost, slow, busy := nameOf(replicas[0]), nameOf(replicas[1]), nameOf(replicas[2]), nameOf(replicas[3])
 		batch := &tappb.WatchResponse{Requests: slices.Repeat([]*tappb.Request{{}}, 15), Omitted: 1, SamplePercent: 20}
 		events := make(chan event)
 		go func() {
 			events <- event{replica: own, response: &tappb.WatchResponse{Start: &tappb.Start{Envoys: 1}}}
 			events <- event{replica: busy, response: &tappb.WatchResponse{Start: &tappb.Start{Envoys: 2, Exists: true}}}
-			events <- event{replica: old, err: status.Error(codes.Unimplemented, "")}
+			events <- event{replica: lost, err: status.Error(codes.Unavailable, "")}
 			time.Sleep(2 * startTimeout)
 			for _, e := range []event{{own, batch, nil}, {busy, batch, nil}, {replica: own}, {replica: busy}, {replica: slow}} {
 				events <- e
@@ -41,7 +41,7 @@ func TestTheStreamNamesMissingReplicasAndKeepsItsRate(t *testing.T) {
 			t.Fatalf("sent %v, and ended with %v", sent, err)
 		}
 		gaps := []string{
-			"the Envoys of replica old in region west are missing: it runs a release without taps",
+			"the Envoys of replica lost in region west are missing: it is unreachable or has stopped",
 			"the Envoys of replica slow in region west are missing: it has not answered yet",
 		}
 		if first := sent[0]; first.GetStart().GetEnvoys() != 3 || !slices.Equal(first.GetGaps(), gaps) {

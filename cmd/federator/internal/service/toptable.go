@@ -240,11 +240,7 @@ func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 		if gap.GetReplica() != "" {
 			source = "replica " + gap.GetReplica()
 		}
-		if gap.GetPartial() {
-			p.Line("Only load reports are included: %s %s", source, gap.GetReason())
-		} else {
-			p.Line("Not included: %s %s", source, gap.GetReason())
-		}
+		p.Line("Not included: %s %s", source, gap.GetReason())
 	}
 }
 

@@ -6,43 +6,35 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/loadpb"
-	"github.com/federator/federator/peering/membership"
+	"github.com/federator/federator/peering/exchange"
 	"github.com/federator/federator/telemetry/endpointload/outlier"
 )
 
 const (
-	// A replica that asks its whole region needs more time than one of those that it asks.
-	replicaTimeout, regionTimeout = time.Second, 2 * time.Second
 	// maxServices limits the services of one request, and maxRows the rows of one answer.
 	maxServices, maxRows = 50, 5000
 	// maxText limits each text that another replica sends.
 	maxText = 300
 )
 
-// Exchange adds up the counts of replicas.
-type Exchange struct {
+// Service adds up the counts of replicas.
+type Service struct {
 	loadpb.UnimplementedEndpointLoadServer
 	Counter *Counter
-	Members *membership.Members
-	Peers   *membership.Peers
-	// Alive reports whether a replica of the region answers heartbeats.
-	Alive func(name string) bool
+	*exchange.Exchange
 }
 
 // Feature returns the service, and the finding about outliers.
-func (x *Exchange) Feature() feature.Feature {
+func (x *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Register: func(r grpc.ServiceRegistrar) { loadpb.RegisterEndpointLoadServer(r, x) },
 		Snapshot: func() feature.Snapshot { return investigator{x} },
@@ -50,7 +42,7 @@ func (x *Exchange) Feature() feature.Feature {
 }
 
 // List implements [loadpb.EndpointLoadServer].
-func (x *Exchange) List(ctx context.Context, r *loadpb.EndpointsRequest) (*loadpb.EndpointsResponse, error) {
+func (x *Service) List(ctx context.Context, r *loadpb.EndpointsRequest) (*loadpb.EndpointsResponse, error) {
 	name, err := catalog.ParseServiceName(r.GetService())
 	if err != nil {
 		return nil, apierror.Invalid("%.300s", err)
@@ -59,7 +51,7 @@ func (x *Exchange) List(ctx context.Context, r *loadpb.EndpointsRequest) (*loadp
 }
 
 // Collect implements [loadpb.EndpointLoadServer]. Like the summaries of load reports, the answer names no callers.
-func (x *Exchange) Collect(ctx context.Context, r *loadpb.CollectRequest) (*loadpb.EndpointsResponse, error) {
+func (x *Service) Collect(ctx context.Context, r *loadpb.CollectRequest) (*loadpb.EndpointsResponse, error) {
 	if len(r.GetServices()) > maxServices {
 		return nil, apierror.Invalid("expected at most %d services, found %d", maxServices, len(r.GetServices()))
 	}
@@ -99,7 +91,7 @@ func (s *sum) add(r outlier.Row) {
 	s.rows[key] = r
 }
 
-func (x *Exchange) ofReplica(names []catalog.ServiceName) *sum {
+func (x *Service) ofReplica(names []catalog.ServiceName) *sum {
 	s := &sum{rows: map[rowKey]outlier.Row{}, covered: Window}
 	for _, name := range names {
 		rows, covered, ok := x.Counter.Read(name, time.Now())
@@ -115,69 +107,24 @@ func (x *Exchange) ofReplica(names []catalog.ServiceName) *sum {
 }
 
 // ofRegions returns the counts of this region and of the listed ones.
-func (x *Exchange) ofRegions(ctx context.Context, names []catalog.ServiceName, regions []string) *sum {
+func (x *Service) ofRegions(ctx context.Context, names []catalog.ServiceName, regions []string) *sum {
 	s := x.ofReplica(names)
-	var asking sync.WaitGroup
-	var mu sync.Mutex
-	ask := func(whom string, replicas []catalog.Replica, wholeRegion bool) {
-		asking.Go(func() {
-			answer, missing := x.ask(ctx, replicas, names, wholeRegion)
-			mu.Lock()
-			defer mu.Unlock()
-			if missing != "" {
-				s.gaps = append(s.gaps, "the clients of "+whom+" are missing, because it "+missing)
-				return
-			}
-			s.addAnswer(answer)
-		})
+	var services []string
+	for _, name := range names {
+		services = append(services, name.String())
 	}
-	for _, sibling := range x.Members.Siblings() {
-		replicas := []catalog.Replica{sibling}
-		if !x.Alive(sibling.Name) {
-			replicas = nil
-		}
-		ask("replica "+sibling.Name, replicas, false)
+	collect := func(ctx context.Context, conn *grpc.ClientConn, to exchange.Source) (*loadpb.EndpointsResponse, error) {
+		return loadpb.NewEndpointLoadClient(conn).Collect(ctx, &loadpb.CollectRequest{WholeRegion: to.IsRegion(), Services: services})
 	}
-	reach := x.Members.Catalog.Conditions().Reach
-	for _, region := range regions {
-		var replicas []catalog.Replica
-		if reach[region] == catalog.Reachable {
-			replicas = x.Members.Of(region)
-		}
-		if region != x.Members.Self.Region {
-			ask("region "+region, replicas, true)
+	for _, reply := range exchange.Collect(ctx, x.Exchange, regions, collect) {
+		if reply.Err != nil {
+			s.gaps = append(s.gaps, "the clients of "+reply.Source.String()+" are missing, because it does not answer")
+		} else {
+			s.addAnswer(reply.Answer)
 		}
 	}
-	asking.Wait()
 	slices.Sort(s.gaps)
 	return s
-}
-
-// ask returns the first answer of some replicas, or says why there is none.
-func (x *Exchange) ask(ctx context.Context, replicas []catalog.Replica, names []catalog.ServiceName, wholeRegion bool) (*loadpb.EndpointsResponse, string) {
-	request := &loadpb.CollectRequest{WholeRegion: wholeRegion}
-	for _, name := range names {
-		request.Services = append(request.Services, name.String())
-	}
-	timeout := replicaTimeout
-	if wholeRegion {
-		timeout = regionTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	missing := "does not answer"
-	answer, err := membership.Ask(ctx, x.Peers, replicas, timeout,
-		func(ctx context.Context, conn *grpc.ClientConn) (*loadpb.EndpointsResponse, error) {
-			answer, err := loadpb.NewEndpointLoadClient(conn).Collect(ctx, request)
-			if status.Code(err) == codes.Unimplemented {
-				missing = "runs a release that does not count by endpoint"
-			}
-			return answer, err
-		})
-	if err != nil {
-		return nil, missing
-	}
-	return answer, ""
 }
 
 // addAnswer leaves out the invalid rows of another replica.

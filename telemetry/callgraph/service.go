@@ -2,8 +2,10 @@ package callgraph
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/kinds/egress/external"
-	"github.com/federator/federator/peering/membership"
+	"github.com/federator/federator/peering/exchange"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/signals/health"
@@ -27,23 +29,22 @@ const (
 	Window = 15 * time.Minute
 	// reuseFor is how long one graph answers all readers.
 	reuseFor = 3 * time.Second
-	// regionTimeout is how long a region may take to answer. It leaves time for a second replica.
-	regionTimeout, replicaTimeout = 3 * time.Second, 1500 * time.Millisecond
+	// askTimeout is how long a replica may take to answer for its region.
+	askTimeout = 1500 * time.Millisecond
 	// maxCalls limits the calls of one region.
 	maxCalls = 10_000
 	// maxCallerBytes limits a SPIFFE ID that another region sends.
 	maxCallerBytes = 1024
 )
 
-// Exchange collects the calls of all regions, and tells the other regions about those of its own.
-type Exchange struct {
+// Service collects the calls of all regions, and tells the other regions about those of its own.
+type Service struct {
 	whatifpb.UnimplementedCallGraphServer
 	TrustDomain string
 	Catalog     *catalog.Catalog
-	Members     *membership.Members
-	Peers       *membership.Peers
-	Load        *loadreport.Store
-	External    *external.Directory
+	*exchange.Exchange
+	Load     *loadreport.Store
+	External *external.Directory
 
 	mu     sync.Mutex
 	latest Graph
@@ -51,7 +52,7 @@ type Exchange struct {
 }
 
 // Feature returns the service that the other regions call, and the calls for check.
-func (x *Exchange) Feature() feature.Feature {
+func (x *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Register: func(r grpc.ServiceRegistrar) { whatifpb.RegisterCallGraphServer(r, x) },
 		Snapshot: func() feature.Snapshot { return callSource{x} },
@@ -59,14 +60,14 @@ func (x *Exchange) Feature() feature.Feature {
 }
 
 // ListCalls implements [whatifpb.CallGraphServer]. The answer names callers, which only a trusted region may learn.
-func (x *Exchange) ListCalls(ctx context.Context, _ *whatifpb.ListCallsRequest) (*whatifpb.CallList, error) {
+func (x *Service) ListCalls(ctx context.Context, _ *whatifpb.ListCallsRequest) (*whatifpb.CallList, error) {
 	if peer, _ := rpc.PeerID(ctx); !x.Catalog.Trusts(peer.Region) {
 		return nil, status.Errorf(codes.PermissionDenied, "it does not trust region %s", peer.Region)
 	}
 	return x.ownCalls(), nil
 }
 
-func (x *Exchange) ownCalls() *whatifpb.CallList {
+func (x *Service) ownCalls() *whatifpb.CallList {
 	reported, _, dropped := x.Load.Calls(Window)
 	list := &whatifpb.CallList{Truncated: dropped}
 	seen := map[Call]bool{}
@@ -101,7 +102,7 @@ func KindOf(client loadreport.ClientKind) signals.Kind {
 }
 
 // gatewayOf returns the name of the egress gateway of an external service, or "".
-func (x *Exchange) gatewayOf(name catalog.ServiceName) string {
+func (x *Service) gatewayOf(name catalog.ServiceName) string {
 	for _, s := range x.External.Peek(name.Namespace) {
 		if s.Name == name.Name && s.Gateway != nil {
 			return s.Gateway.Name
@@ -111,29 +112,21 @@ func (x *Exchange) gatewayOf(name catalog.ServiceName) string {
 }
 
 // Graph returns the calls of the last [Window]. It asks the other regions, and so may take a few seconds.
-func (x *Exchange) Graph(ctx context.Context) Graph {
+func (x *Service) Graph(ctx context.Context) Graph {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if time.Since(x.madeAt) < reuseFor {
 		return x.latest
 	}
-	regions := slices.Sorted(slices.Values(x.Members.Regions()))
-	lists := make([]*whatifpb.CallList, len(regions))
-	missing := make([]string, len(regions))
-	var asking sync.WaitGroup
-	for i, region := range regions {
-		asking.Go(func() { lists[i], missing[i] = x.ask(ctx, region) })
-	}
-	asking.Wait()
 	var calls []Call
 	var unknown []string
-	for i, region := range regions {
-		calls = append(calls, decodeCalls(lists[i], region)...)
+	for _, reply := range x.askRegions(ctx) {
+		calls = append(calls, decodeCalls(reply.Answer, reply.Region)...)
 		switch {
-		case missing[i] != "":
-			unknown = append(unknown, fmt.Sprintf("the calls of region %s are unknown, because %s", region, missing[i]))
-		case lists[i].GetTruncated():
-			unknown = append(unknown, fmt.Sprintf("some calls of region %s are unknown, because it has too many", region))
+		case reply.Err != nil:
+			unknown = append(unknown, fmt.Sprintf("the calls of region %s are unknown, because %s", reply.Region, x.whyMissing(reply.Err)))
+		case reply.Answer.GetTruncated():
+			unknown = append(unknown, fmt.Sprintf("some calls of region %s are unknown, because it has too many", reply.Region))
 		}
 	}
 	g := New(x.TrustDomain, x.Catalog.Services(), calls)
@@ -146,32 +139,25 @@ func (x *Exchange) Graph(ctx context.Context) Graph {
 	return g
 }
 
-// ask returns the calls of a region, or says why they are missing.
-func (x *Exchange) ask(ctx context.Context, region string) (list *whatifpb.CallList, missing string) {
-	if region == x.Members.Self.Region {
-		return x.ownCalls(), ""
+// askRegions returns the calls of all regions, including this one, in the order of their names.
+func (x *Service) askRegions(ctx context.Context) []exchange.Reply[*whatifpb.CallList] {
+	list := func(ctx context.Context, conn *grpc.ClientConn, _ exchange.Source) (*whatifpb.CallList, error) {
+		return whatifpb.NewCallGraphClient(conn).ListCalls(ctx, &whatifpb.ListCallsRequest{})
 	}
-	if x.Catalog.Conditions().Reach[region] != catalog.Reachable {
-		return nil, "it is unreachable"
+	own := exchange.Reply[*whatifpb.CallList]{Source: exchange.Source{Region: x.Members.Self.Region}, Answer: x.ownCalls()}
+	replies := append(exchange.Ask(ctx, x.Exchange, x.Regions(x.Members.Regions()), askTimeout, list), own)
+	slices.SortFunc(replies, func(a, b exchange.Reply[*whatifpb.CallList]) int { return strings.Compare(a.Region, b.Region) })
+	return replies
+}
+
+func (x *Service) whyMissing(err error) string {
+	switch {
+	case errors.Is(err, exchange.ErrUnreachable):
+		return "it is unreachable"
+	case status.Code(err) == codes.PermissionDenied:
+		return "it does not trust region " + x.Members.Self.Region
 	}
-	ctx, cancel := context.WithTimeout(ctx, regionTimeout)
-	defer cancel()
-	missing = "it did not answer"
-	list, err := membership.Ask(ctx, x.Peers, x.Members.Of(region), replicaTimeout,
-		func(ctx context.Context, conn *grpc.ClientConn) (*whatifpb.CallList, error) {
-			list, err := whatifpb.NewCallGraphClient(conn).ListCalls(ctx, &whatifpb.ListCallsRequest{})
-			switch status.Code(err) {
-			case codes.Unimplemented:
-				missing = "it runs a release that does not share them"
-			case codes.PermissionDenied:
-				missing = "it does not trust region " + x.Members.Self.Region
-			}
-			return list, err
-		})
-	if err != nil {
-		return nil, missing
-	}
-	return list, ""
+	return "it did not answer"
 }
 
 // decodeCalls leaves out the invalid calls of a list.
@@ -189,20 +175,20 @@ func decodeCalls(list *whatifpb.CallList, region string) (calls []Call) {
 }
 
 // callSource lets check follow a failure to the service that causes it.
-type callSource struct{ exchange *Exchange }
+type callSource struct{ service *Service }
 
 // Examine implements [feature.Snapshot]. It finds nothing by itself.
 func (callSource) Examine(*feature.Facts) []feature.Examination { return nil }
 
 // Calls implements [health.CallSource].
 func (s callSource) Calls(ctx context.Context) health.Calls {
-	g := s.exchange.Graph(ctx)
+	g := s.service.Graph(ctx)
 	callees := map[catalog.ServiceName][]health.Destination{}
 	for _, e := range g.Edges {
 		callees[e.From] = append(callees[e.From], health.Destination{Name: e.To, External: e.Kind == signals.External})
 	}
 	servicesOf := func(caller string) []catalog.ServiceName {
-		id, _ := catalog.SPIFFEID(s.exchange.TrustDomain, caller) // an invalid one serves nothing
+		id, _ := catalog.SPIFFEID(s.service.TrustDomain, caller) // an invalid one serves nothing
 		return g.NamesOf(id)
 	}
 	return health.Calls{Callees: callees, ServicesOf: servicesOf}

@@ -31,7 +31,7 @@ type network struct {
 }
 
 type replica struct {
-	*Exchange
+	*Service
 	grpc.ClientConnInterface
 	self catalog.Replica
 	net  *network
@@ -52,7 +52,7 @@ func newNetwork(t *testing.T, policy string, replicas ...catalog.Replica) *netwo
 			}
 			c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Set: set}, {Object: object}}}, time.Now())
 		}
-		r.Exchange = NewExchange(Config{Region: self.Region, Catalog: c, Members: r, Dial: n.dial, LookedUp: noLookups})
+		r.Service = NewService(Config{Region: self.Region, Catalog: c, Members: r, Dial: n.dial, LookedUp: noLookups})
 		n.replicas = append(n.replicas, r)
 	}
 	for _, r := range n.replicas {
@@ -133,7 +133,7 @@ func (r *replica) expect(after time.Duration, want map[string]float64) {
 
 var threeReplicas = []catalog.Replica{{Region: "west", Name: "w0"}, {Region: "west", Name: "w1"}, {Region: "east", Name: "e0"}}
 
-func TestExchangeGivesEveryReplicaTheDemand(t *testing.T) {
+func TestServiceGivesEveryReplicaTheDemand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, `{"capacity": {"requestsPerEndpoint": 10}}`, threeReplicas...)
 		w0, w1, e0 := n.replicas[0], n.replicas[1], n.replicas[2]
@@ -175,7 +175,7 @@ func TestExchangeGivesEveryReplicaTheDemand(t *testing.T) {
 	})
 }
 
-func TestExchangeIsSilentWithoutACapacity(t *testing.T) {
+func TestServiceIsSilentWithoutACapacity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, `{"ramp": "1s"}`, threeReplicas...)
 		w0 := n.replicas[0]

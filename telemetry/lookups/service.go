@@ -5,13 +5,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dns/counter"
@@ -20,30 +17,24 @@ import (
 	"github.com/federator/federator/internal/api/lookupspb"
 	"github.com/federator/federator/internal/scrape"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/membership"
+	"github.com/federator/federator/peering/exchange"
 )
 
-// A replica that asks its whole region needs more time than one of those that it asks.
-const replicaTimeout, regionTimeout = time.Second, 2 * time.Second
-
-// Exchange adds up the lookups of replicas.
-type Exchange struct {
+// Service adds up the lookups of replicas.
+type Service struct {
 	lookupspb.UnimplementedLookupsServer
 	Counter *counter.Counter
 	// Started is when the counter began.
 	Started time.Time
 	// Zone is the DNS zone.
-	Zone    string
-	Members *membership.Members
-	Peers   *membership.Peers
-	// Alive reports whether a replica of the region answers heartbeats.
-	Alive func(name string) bool
+	Zone string
+	*exchange.Exchange
 	// Withdrawal says when and how a service has left the catalog, or returns "".
 	Withdrawal func(catalog.ServiceName) (how string, at time.Time)
 }
 
 // Feature returns the loop that dates the lookups, the service, and the finding.
-func (x *Exchange) Feature() feature.Feature {
+func (x *Service) Feature() feature.Feature {
 	advance := func(ctx context.Context) error {
 		for wait.Poll(ctx, counter.Step) {
 			x.Counter.Advance(time.Now())
@@ -58,17 +49,17 @@ func (x *Exchange) Feature() feature.Feature {
 }
 
 // Recent asks all regions for their lookups. It remembers each service's last one for [counter.Remembered].
-func (x *Exchange) Recent(ctx context.Context) *Summary {
+func (x *Service) Recent(ctx context.Context) *Summary {
 	return x.ofRegions(ctx, &lookupspb.CollectRequest{}, x.Members.Regions())
 }
 
-// InRegion is like [Exchange.Recent], but asks only the replicas of this region.
-func (x *Exchange) InRegion(ctx context.Context) *Summary {
+// InRegion is like [Service.Recent], but asks only the replicas of this region.
+func (x *Service) InRegion(ctx context.Context) *Summary {
 	return x.ofRegions(ctx, &lookupspb.CollectRequest{}, nil)
 }
 
 // List implements [lookupspb.LookupsServer].
-func (x *Exchange) List(ctx context.Context, r *lookupspb.ListRequest) (*lookupspb.LookupList, error) {
+func (x *Service) List(ctx context.Context, r *lookupspb.ListRequest) (*lookupspb.LookupList, error) {
 	if written := r.GetService(); written != "" {
 		if _, err := catalog.ParseServiceName(strings.Replace(written, "/*", "/any", 1)); err != nil {
 			return nil, apierror.Invalid("%.300s", err)
@@ -86,14 +77,14 @@ func (x *Exchange) List(ctx context.Context, r *lookupspb.ListRequest) (*lookups
 }
 
 // Collect implements [lookupspb.LookupsServer].
-func (x *Exchange) Collect(ctx context.Context, r *lookupspb.CollectRequest) (*lookupspb.LookupList, error) {
+func (x *Service) Collect(ctx context.Context, r *lookupspb.CollectRequest) (*lookupspb.LookupList, error) {
 	if r.GetWholeRegion() {
 		return x.ofRegions(ctx, r, nil).list(time.Now()), nil
 	}
 	return x.ofReplica(r).list(time.Now()), nil
 }
 
-func (x *Exchange) ofReplica(r *lookupspb.CollectRequest) *Summary {
+func (x *Service) ofReplica(r *lookupspb.CollectRequest) *Summary {
 	now := time.Now()
 	x.Counter.Advance(now)
 	s := newSummary(now.Sub(x.Started))
@@ -114,73 +105,28 @@ func (x *Exchange) ofReplica(r *lookupspb.CollectRequest) *Summary {
 }
 
 // ofRegions returns the lookups of this region and of the listed ones.
-func (x *Exchange) ofRegions(ctx context.Context, r *lookupspb.CollectRequest, regions []string) *Summary {
+func (x *Service) ofRegions(ctx context.Context, r *lookupspb.CollectRequest, regions []string) *Summary {
 	s := x.ofReplica(r)
-	var asking sync.WaitGroup
-	var mu sync.Mutex
-	ask := func(region, whom string, replicas []catalog.Replica) {
-		request := &lookupspb.CollectRequest{
-			WholeRegion: region != x.Members.Self.Region,
+	collect := func(ctx context.Context, conn *grpc.ClientConn, to exchange.Source) (*lookupspb.LookupList, error) {
+		return lookupspb.NewLookupsClient(conn).Collect(ctx, &lookupspb.CollectRequest{
+			WholeRegion: to.IsRegion(),
 			OnlyFailed:  r.GetOnlyFailed(),
 			OnlyCurrent: r.GetOnlyCurrent(),
 			Service:     r.GetService(),
-		}
-		asking.Go(func() {
-			list, missing := x.ask(ctx, replicas, request)
-			mu.Lock()
-			defer mu.Unlock()
-			if missing != "" {
-				s.Gaps[region] = whom + " " + missing
-				return
-			}
-			s.addList(list, time.Now())
 		})
 	}
-	for _, sibling := range membership.Distinct(x.Members.Siblings()) {
-		var replicas []catalog.Replica
-		if x.Alive(sibling.Name) {
-			replicas = append(replicas, sibling)
-		}
-		ask(sibling.Region, "replica "+sibling.Name, replicas)
-	}
-	reach := x.Members.Catalog.Conditions().Reach
-	for _, region := range regions {
-		var replicas []catalog.Replica
-		if reach[region] == catalog.Reachable {
-			replicas = x.Members.Of(region)
-		}
-		if region != x.Members.Self.Region {
-			ask(region, "region "+region, replicas)
+	for _, reply := range exchange.Collect(ctx, x.Exchange, regions, collect) {
+		if reply.Err != nil {
+			s.Gaps[reply.Region] = reply.Source.String() + " does not answer"
+		} else {
+			s.addList(reply.Answer, time.Now())
 		}
 	}
-	asking.Wait()
 	return s
 }
 
-// ask returns the first answer of some replicas, or says why there is none.
-func (x *Exchange) ask(ctx context.Context, replicas []catalog.Replica, r *lookupspb.CollectRequest) (*lookupspb.LookupList, string) {
-	timeout := replicaTimeout
-	if r.GetWholeRegion() {
-		timeout = regionTimeout
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*timeout) // which leaves time for a second replica
-	defer cancel()
-	missing := "does not answer"
-	list, err := membership.Ask(ctx, x.Peers, replicas, timeout, func(ctx context.Context, conn *grpc.ClientConn) (*lookupspb.LookupList, error) {
-		list, err := lookupspb.NewLookupsClient(conn).Collect(ctx, r)
-		if status.Code(err) == codes.Unimplemented {
-			missing = "runs a release that does not count lookups"
-		}
-		return list, err
-	})
-	if err != nil {
-		return nil, missing
-	}
-	return list, ""
-}
-
 // Collector exports the lookups of this replica.
-func (x *Exchange) Collector() prometheus.Collector {
+func (x *Service) Collector() prometheus.Collector {
 	var descs scrape.Descs
 	lookups := descs.NewDesc("federator_dns_lookups_total",
 		"Lookups of a service, by the clients' REGION or REGION/ZONE and by result: answered, empty, refused or not-found. "+

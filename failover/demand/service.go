@@ -2,7 +2,6 @@ package demand
 
 import (
 	"context"
-	"io"
 	"iter"
 	"reflect"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/demandpb"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/peering/exchange"
 )
 
 const (
@@ -31,28 +31,20 @@ const (
 	siblingTimeout = 900 * time.Millisecond
 )
 
-// Members lists the replicas of the federation.
-type Members interface {
-	Siblings() []catalog.Replica
-	Others() []string
-	Of(region string) []catalog.Replica
-}
-
-// Config is what an [Exchange] works with.
+// Config is what a [Service] works with.
 type Config struct {
 	Region  string
 	Catalog *catalog.Catalog
-	Members Members
-	// Dial opens a dedicated connection, because polling a replica that is down would keep a shared one in backoff.
-	Dial func(context.Context, catalog.Replica) (grpc.ClientConnInterface, io.Closer, error)
+	Members exchange.Members
+	Dial    exchange.Dial
 	// LookedUp returns the services that were looked up in the region since a time, with the regions of those clients.
 	LookedUp func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string
 	// Query returns the single value of a query on a named Prometheus server.
 	Query func(ctx context.Context, server, query string) (float64, error)
 }
 
-// Exchange measures the demand of a replica's clients, and copies that of all regions into its catalog.
-type Exchange struct {
+// Service measures the demand of a replica's clients, and copies that of all regions into its catalog.
+type Service struct {
 	Config
 	demandpb.UnimplementedDemandServer
 	meter *meter
@@ -66,13 +58,13 @@ type Exchange struct {
 	publication *publication // nil unless this replica leads its region
 }
 
-// NewExchange returns an exchange, which does nothing until its [Exchange.Feature] runs.
-func NewExchange(c Config) *Exchange {
-	return &Exchange{Config: c, meter: newMeter(time.Now()), table: newTable(c.Catalog.SetDemand)}
+// NewService returns a service, which does nothing until its [Service.Feature] runs.
+func NewService(c Config) *Service {
+	return &Service{Config: c, meter: newMeter(time.Now()), table: newTable(c.Catalog.SetDemand)}
 }
 
 // Feature returns what a replica runs and serves for demand.
-func (x *Exchange) Feature() feature.Feature {
+func (x *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Run:      []func(context.Context) error{x.run},
 		Lead:     x.lead,
@@ -90,7 +82,7 @@ type Load struct {
 }
 
 // Count adds the load report of one of this replica's clients.
-func (x *Exchange) Count(client catalog.Locality, loads iter.Seq[Load]) {
+func (x *Service) Count(client catalog.Locality, loads iter.Seq[Load]) {
 	if !x.needed.Load() {
 		return
 	}
@@ -120,7 +112,7 @@ func knownLocality(cond *catalog.Conditions, at catalog.Locality) catalog.Locali
 }
 
 // GetMeasured implements [demandpb.DemandServer].
-func (x *Exchange) GetMeasured(context.Context, *demandpb.GetMeasuredRequest) (*demandpb.Rates, error) {
+func (x *Service) GetMeasured(context.Context, *demandpb.GetMeasuredRequest) (*demandpb.Rates, error) {
 	services := encoder{}
 	for k, rate := range x.meter.read(time.Now()) {
 		services.add(k, rate, "")
@@ -129,7 +121,7 @@ func (x *Exchange) GetMeasured(context.Context, *demandpb.GetMeasuredRequest) (*
 }
 
 // GetPublished implements [demandpb.DemandServer].
-func (x *Exchange) GetPublished(_ context.Context, cursor *demandpb.Cursor) (*demandpb.Published, error) {
+func (x *Service) GetPublished(_ context.Context, cursor *demandpb.Cursor) (*demandpb.Published, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.publication == nil {
@@ -139,10 +131,9 @@ func (x *Exchange) GetPublished(_ context.Context, cursor *demandpb.Cursor) (*de
 }
 
 // run keeps one reader for each region while a policy declares a capacity.
-func (x *Exchange) run(ctx context.Context) error {
-	var readers sync.WaitGroup
+func (x *Service) run(ctx context.Context) error {
+	var readers exchange.Pollers
 	defer readers.Wait()
-	running := map[string]context.CancelFunc{}
 	var policies map[string]catalog.Policy
 	for ctx.Err() == nil {
 		// The catalog keeps the map until a policy changes.
@@ -154,23 +145,13 @@ func (x *Exchange) run(ctx context.Context) error {
 		if x.needed.Load() {
 			regions = append([]string{x.Region}, x.Members.Others()...)
 		}
-		for region, stop := range running {
-			if !slices.Contains(regions, region) {
-				stop()
-				delete(running, region)
-			}
-		}
-		for _, region := range regions {
-			if running[region] == nil {
-				reading, stop := context.WithCancel(ctx)
-				running[region] = stop
-				readers.Go(func() { x.read(reading, region) })
-			}
-		}
+		var sources []exchange.Source
 		reach, needed := x.Catalog.Conditions().Reach, map[string]catalog.Reach{}
 		for _, region := range regions {
+			sources = append(sources, exchange.Source{Region: region})
 			needed[region] = reach[region]
 		}
+		readers.Keep(ctx, sources, x.read)
 		x.table.expire(needed, time.Now())
 		if len(regions) > 0 {
 			wait.For(ctx, collectFor)
@@ -191,7 +172,15 @@ func declaresCapacity(policies map[string]catalog.Policy) bool {
 }
 
 // read copies the publication of a region until ctx ends. It finds the leader by asking each replica.
-func (x *Exchange) read(ctx context.Context, region string) {
+func (x *Service) read(ctx context.Context, from exchange.Source) {
+	region := from.Region
+	poll := func(conn grpc.ClientConnInterface) error {
+		client := demandpb.NewDemandClient(conn)
+		x.readFrom(ctx, region, func(ctx context.Context, c *demandpb.Cursor) (*demandpb.Published, error) {
+			return client.GetPublished(ctx, c)
+		})
+		return nil
+	}
 	recalled := false
 	for ctx.Err() == nil {
 		replicas := x.Members.Of(region)
@@ -199,24 +188,14 @@ func (x *Exchange) read(ctx context.Context, region string) {
 			replicas = x.Members.Siblings()
 			x.readFrom(ctx, region, x.GetPublished)
 		}
-		for _, replica := range replicas {
-			conn, closer, err := x.Dial(ctx, replica)
-			if err != nil {
-				continue
-			}
-			client := demandpb.NewDemandClient(conn)
-			x.readFrom(ctx, region, func(ctx context.Context, c *demandpb.Cursor) (*demandpb.Published, error) {
-				return client.GetPublished(ctx, c)
-			})
-			_ = closer.Close()
-		}
+		exchange.Poll(ctx, x.Dial, replicas, poll, func(error) {}) // all replicas but the leader refuse
 		recalled = recalled || x.table.has(region) || x.recall(ctx, region)
 		wait.For(ctx, retryAfter)
 	}
 }
 
 // readFrom polls one replica until a request fails.
-func (x *Exchange) readFrom(ctx context.Context, region string, get func(context.Context, *demandpb.Cursor) (*demandpb.Published, error)) {
+func (x *Service) readFrom(ctx context.Context, region string, get func(context.Context, *demandpb.Cursor) (*demandpb.Published, error)) {
 	for ctx.Err() == nil {
 		one, cancel := context.WithTimeout(ctx, requestTimeout)
 		cursor := x.table.cursor(region)

@@ -32,20 +32,19 @@ type network struct {
 	complete chan struct{}
 
 	mu       sync.Mutex
-	replicas map[string]*Exchange
+	replicas map[string]*Service
 	stops    map[string]context.CancelFunc
 	faults   map[string]error
-	old      map[string]bool
 	calls    int
-	// sent counts the bytes of each replica's answers. A replica in plain answers like release 0.6.0, which does not compress.
+	// sent counts the bytes of each replica's answers. A replica in plain does not compress.
 	sent  map[string]int
 	plain map[string]bool
 }
 
 func inNetwork(t *testing.T, names []string, test func(*network)) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &network{t: t, names: names, complete: make(chan struct{}), replicas: map[string]*Exchange{}, stops: map[string]context.CancelFunc{}, faults: map[string]error{}}
-		n.old, n.plain, n.sent = map[string]bool{}, map[string]bool{}, map[string]int{}
+		n := &network{t: t, names: names, complete: make(chan struct{}), replicas: map[string]*Service{}, stops: map[string]context.CancelFunc{}, faults: map[string]error{}}
+		n.plain, n.sent = map[string]bool{}, map[string]int{}
 		t.Cleanup(n.running.Wait)
 		for _, name := range names {
 			n.restart(name)
@@ -64,7 +63,7 @@ func (n *network) restart(name string) {
 	if stop := n.stops[name]; stop != nil {
 		stop()
 	}
-	x := NewExchange(Config{
+	x := NewService(Config{
 		Store: NewStore(), Region: regionOf(name), TrustDomain: "x", Members: members{n, name}, Metrics: prometheus.NewRegistry(),
 		Dial: func(_ context.Context, r catalog.Replica) (grpc.ClientConnInterface, io.Closer, error) {
 			<-n.complete
@@ -81,13 +80,6 @@ func (n *network) fail(name string, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults[name] = err
-}
-
-// downgrade makes a replica answer like a release without golden signals, which ignores their fields.
-func (n *network) downgrade(name string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.old[name] = true
 }
 
 func (n *network) expectRequests(want uint64, names ...string) {
@@ -136,7 +128,7 @@ type link struct {
 
 func (l link) Invoke(ctx context.Context, _ string, request, response any, _ ...grpc.CallOption) error {
 	l.mu.Lock()
-	x, fault, old := l.replicas[l.to], l.faults[l.to], l.old[l.to]
+	x, fault := l.replicas[l.to], l.faults[l.to]
 	l.calls++
 	if r, ok := request.(*loadpb.SummaryRequest); ok && l.plain[l.to] {
 		request = &loadpb.SummaryRequest{GoldenVersion: r.GoldenVersion, Window: r.GetWindow(), Service: r.GetService()}
@@ -144,12 +136,7 @@ func (l link) Invoke(ctx context.Context, _ string, request, response any, _ ...
 	l.mu.Unlock()
 	var answer proto.Message
 	if r, ok := request.(*loadpb.ReportsRequest); ok {
-		if old {
-			r = &loadpb.ReportsRequest{After: r.GetAfter()}
-		}
 		answer, _ = x.Reports(ctx, r)
-	} else if old {
-		answer, _ = x.Summary(ctx, &loadpb.SummaryRequest{})
 	} else {
 		answer, _ = x.Summary(ctx, request.(*loadpb.SummaryRequest))
 	}
@@ -192,9 +179,9 @@ func TestEveryReplicaCountsEachRequestOfItsRegionOnce(t *testing.T) {
 }
 
 func TestTopCombinesTheOwnCallersWithTheSummariesOfOtherRegions(t *testing.T) {
-	inNetwork(t, []string{"west-0", "east-0", "east-1", "old-0"}, func(n *network) {
+	inNetwork(t, []string{"west-0", "east-0", "east-1", "lost-0"}, func(n *network) {
 		n.fail("east-0", status.Error(codes.Unavailable, "down"))
-		n.fail("old-0", status.Error(codes.Unimplemented, "unknown service"))
+		n.fail("lost-0", status.Error(codes.Unavailable, "lost"))
 		timed, remote := row("web", "a", 10, 1), row("secret", "a", 40, 0)
 		timed.Timed, timed.Seconds, remote.ClientRegion = 10, 5, "east"
 		time.Sleep(time.Second / 2)
@@ -214,7 +201,7 @@ func TestTopCombinesTheOwnCallersWithTheSummariesOfOtherRegions(t *testing.T) {
 			}
 			return fmt.Sprint(rows, answer.GetOmitted(), len(answer.GetGaps()), answer.GetGaps()[0].GetReason())
 		}
-		const gap = "runs a release without load reports"
+		const gap = "does not answer: lost"
 		for want, r := range map[string]*loadpb.TopRequest{
 			"[@east 4/s 0% 0 n/batch@west 2/s 100% 0 n/web@west 1/s 10% 0.5] 0 1" + gap: {},
 			"[@east 4/s 0% 0] 2 1" + gap:         {Limit: 1},
@@ -287,7 +274,7 @@ func TestRatesAreSteadyAtBothIntervalsOfReports(t *testing.T) {
 func TestMetricsHaveBoundedCardinalityAndLoseNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewPedanticRegistry()
-		x := NewExchange(Config{Store: NewStore(), Metrics: registry})
+		x := NewService(Config{Store: NewStore(), Metrics: registry})
 		gather := func() (series int, sum float64) {
 			families, err := registry.Gather()
 			if err != nil {
