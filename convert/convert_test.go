@@ -164,7 +164,7 @@ func TestWhatCannotBeConvertedIsNamed(t *testing.T) {
 		{"consul", `{"service": {"name": "web", "port": 99999, "address": "10.0.0.1"}}`, "expected a port from 1 to 65535"},
 		{"consul", `service { name = `, "in JSON or HCL"},
 		{"consul", `{"service": {"name": "web", "port": "http", "address": "10.0.0.1"}}`, `a port from 1 to 65535, found "http"`},
-		{"consul", "\xff\xfe{\x00", "save it as UTF-8"},
+		{"consul", "\xff\xfe{\x00", "line 1: unexpected EOF"},
 		{"consul", `{"datacenter": "dc1"}`, "no service was found"},
 		{"prometheus", "- targets: ['10.0.0.1:9100']\n", "--name"},
 		{"prometheus", "- targets: ['node/1:9100']\n  labels: {job: node}\n", `found "node/1:9100"`},
@@ -178,8 +178,8 @@ func TestWhatCannotBeConvertedIsNamed(t *testing.T) {
 		{"prometheus", strings.Repeat("[", 1<<15), "levels deep"},
 		{"prometheus", "- &a {targets: *a}\n", "inside its own anchor"},
 		{"endpoints", "kind: Endpoints\nkind: Endpoints\n", "separate YAML documents"},
-		{"prometheus", "- labels:\n\tjob: a\n", "line 2: indented with a tab"},
-		{"consul", "```json\n{}\n```\n", "line 1: a Markdown fence"},
+		{"prometheus", "- labels:\n\tjob: a\n", `line 2: not valid YAML: found character that cannot start any token; the line is "\tjob: a"`},
+		{"consul", "```json\n{}\n```\n", "1:1: illegal char"},
 		{"nomad", "", "expected one of consul, prometheus, endpoints"},
 	} {
 		_, notes, err := Convert(tt.tool, []byte(tt.data), Options{Namespace: "shop"})

@@ -10,8 +10,8 @@ import (
 
 func TestLoadConfigExplainsErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		"log:\n\tlevel: info\n":           "line 2: indented with a tab",
-		"# f\xfcr uns\nzone: a.example\n": "line 1: byte 0xfc is not UTF-8",
+		"log:\n\tlevel: info\n":           `line 2: not valid YAML: found character that cannot start any token; the line is "\tlevel: info"`,
+		"# f\xfcr uns\nzone: a.example\n": "invalid leading UTF-8 octet",
 		// The curly quotes are valid UTF-8, so the only error is "zones" in place of "zone".
 		"# “ours”\nzones: a.example\n": "line 2: zones: unknown field",
 

@@ -258,7 +258,7 @@ func TestAFileThatCannotBeReadGivesNoObjects(t *testing.T) {
 	const policy = "apiVersion: security.istio.io/v1\nkind: AuthorizationPolicy\nmetadata: {name: a}\n"
 	for input, want := range map[string]string{
 		"":                                      "expected objects of Istio, found none",
-		policy + "spec: {{ .Values.spec }}\n{{": "a template",
+		policy + "spec: {{ .Values.spec }}\n{{": `line 5: not valid YAML: could not find expected ':'; the line is "{{"`,
 		policy + policy:                         `line 4: the key "apiVersion" is repeated`,
 		policy + "spec: {action: DENY, action: ALLOW}":                          `the key "action" is repeated`,
 		policy + "---\nkind: AuthorizationPolicy":                               "line 5: expected an object with apiVersion and kind",

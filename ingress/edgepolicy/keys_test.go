@@ -18,9 +18,12 @@ func TestDigestsOfFile(t *testing.T) {
 			t.Errorf("%q: %v %s", text, err, diff)
 		}
 	}
+	utf16 := "\xff\xfe" + strings.Join(strings.Split("acme="+key, ""), "\x00") + "\x00"
+	if got, err := DigestsOfFile([]byte(utf16)); got["acme"] != keyDigest {
+		t.Errorf("UTF-16: found %v, %v", got, err)
+	}
 	for text, want := range map[string]string{
 		"":                               "at least one line",
-		"\xff\xfea\x00=\x00":             "save the file as UTF-8",
 		key:                              "line 1: expected CONSUMER=KEY",
 		"a=" + key + "\nb=0123456789":    "line 2: expected CONSUMER=KEY",
 		"a=" + key + "\na=" + key + "00": "line 2: the consumer is listed twice",

@@ -60,12 +60,11 @@ func Documents[T any](data []byte, form Form[T]) ([]Named[T], error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(roots) > MaxDocuments {
+		return nil, refusal(roots[MaxDocuments].Line, fmt.Sprintf("expected at most %d documents: split the file", MaxDocuments))
+	}
 	f := file[T]{form: form, seen: make(map[string]int)}
-	for n, root := range roots {
-		if n == MaxDocuments {
-			f.fail(root.Line, fmt.Sprintf("expected at most %d documents: split the file", MaxDocuments))
-			break
-		}
+	for _, root := range roots {
 		f.document(root)
 	}
 	if len(f.mistakes) > 0 {

@@ -45,7 +45,7 @@ func Parse(file []byte) (roots []*yaml.Node, err error) {
 var (
 	libraryPrefix = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 	// secretWords occur in the files that hold credentials, such as manifests with a Secret, or the services of Consul with a token.
-	secretWords = regexp.MustCompile(`(?i)secret|token|password|authorization|private key|key-data|api.?key`)
+	secretWords = regexp.MustCompile(`(?i)secret|token|password|authorization"?:|private key|key-data|api.?key`)
 )
 
 // syntaxMistake adds the text of its line to an error of the YAML library, which shows tabs and other characters that are hard to

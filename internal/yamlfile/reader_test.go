@@ -140,7 +140,7 @@ func TestAReaderKeepsSoManyMistakesAndReadsFieldsInTheirOrder(t *testing.T) {
 func TestAFileOfDocumentsIsBounded(t *testing.T) {
 	for name, tt := range map[string]struct{ file, want string }{
 		"bytes":     {strings.Repeat("#", MaxBytes+1), "recipes: expected at most 1048576 bytes, found 1048577: split the file"},
-		"documents": {strings.Repeat("---\n", MaxDocuments+1) + "a", "expected at most 1000 documents: split the file"},
+		"documents": {strings.Repeat("--- a\n", MaxDocuments+1), "expected at most 1000 documents: split the file"},
 		"mistakes":  {"kind: Recipe\nname: a\nspec: {title: a, grams: {" + strings.Repeat("[]: 1, ", MaxErrors+7) + "}}", "and 7 more mistakes"},
 	} {
 		if _, err := parse(tt.file); err == nil || !strings.Contains(err.Error(), tt.want) {
