@@ -14,8 +14,8 @@ var codeBootstrapRefused = problem.Declare("bootstrap-refused", problem.Error, "
 		"It keeps its last configuration.")
 
 // ReplaceBootstrap is the remedy for a bootstrap that the replicas refuse.
-const ReplaceBootstrap = "print the bootstrap again and restart Envoy, or restart the pod or the federator run of a sidecar or a gateway. " +
-	"To keep an Envoy served until then, upgrade to 0.7.0 first, and replace the bootstraps there"
+const ReplaceBootstrap = "print the bootstrap again and restart Envoy, or restart the pod or the meshed program that it belongs to. " +
+	"To keep such Envoys served until then, upgrade to 0.7.0 first, and replace their bootstraps there"
 
 // RefusedEnvoy is an Envoy that tries to connect with a bootstrap of a release before 0.7.0.
 type RefusedEnvoy struct {
