@@ -37,7 +37,7 @@ packages: ## tar archives, deb and rpm packages and the Helm chart with their ch
 publish: ## build, sign and publish a release; TAG=v0.6.0 REGISTRY=registry.example/project; needs skopeo, helm, cosign and gh
 	tools/publish '$(TAG)' '$(REGISTRY)'
 
-generate: ## the Go code of the .proto files, and what is made of the types in kube/api, and the Helm chart
+generate: ## the Go code of the .proto files, and the CRDs of the types in replica/v1alpha1, and the Helm chart
 	tools/generate
 	@$(MAKE) --no-print-directory chart
 

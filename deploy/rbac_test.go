@@ -19,7 +19,7 @@ import (
 var (
 	// call is a call of a typed client of client-go, such as
 	// Secrets(namespace).Get(ctx, ...), in code without comments.
-	call = regexp.MustCompile(`\.(Core|Apps|Discovery|Coordination|Events|Authentication|Multicluster|Federator)V1(?:beta1|alpha1)?\(\)\.([A-Z][A-Za-z]+)\(([^()]|\([^()]*\))*\)\.([A-Z][A-Za-z]+)\(`)
+	call = regexp.MustCompile(`\.(Core|Apps|Discovery|Coordination|Events|Authentication|Multicluster)V1(?:beta1)?\(\)\.([A-Z][A-Za-z]+)\(([^()]|\([^()]*\))*\)\.([A-Z][A-Za-z]+)\(`)
 	// informed is a use of an informer, which lists and watches.
 	informed = regexp.MustCompile(`\.(Core|Apps|Discovery|Coordination|Multicluster)\(\)\.V1(?:beta1|alpha1)?\(\)\.([A-Z][A-Za-z]+)\(\)`)
 	comment  = regexp.MustCompile(`(?m)//.*$`)
@@ -29,7 +29,7 @@ var (
 
 // apiGroups are those of the clients.
 func apiGroups() map[string]string {
-	return map[string]string{"Core": "", "Apps": "apps", "Discovery": "discovery.k8s.io", "Coordination": "coordination.k8s.io", "Events": "events.k8s.io", "Authentication": "authentication.k8s.io", "Multicluster": "multicluster.x-k8s.io", "Federator": "federator.dev"}
+	return map[string]string{"Core": "", "Apps": "apps", "Discovery": "discovery.k8s.io", "Coordination": "coordination.k8s.io", "Events": "events.k8s.io", "Authentication": "authentication.k8s.io", "Multicluster": "multicluster.x-k8s.io"}
 }
 
 // verbs are what the methods of the clients ask for, and of which subresource.

@@ -8,7 +8,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/kinds"
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/replica/builtin"
 	ownkinds "github.com/federator/federator/replica/v1alpha1"
 )
@@ -25,7 +24,7 @@ func TestApplyAcceptsEveryExampleOfAnObject(t *testing.T) {
 			switch {
 			case !ownKind.MatchString(m[1]):
 			case strings.Contains(m[1], "kind: Drill\n"): // only Kubernetes stores it
-				if err := yaml.UnmarshalStrict([]byte(m[1]), &v1alpha1.Drill{}); err != nil {
+				if err := yaml.UnmarshalStrict([]byte(m[1]), &ownkinds.Drill{}); err != nil {
 					t.Errorf("%s: %v\n%s", path, err, m[1])
 				}
 			case strings.Contains(m[1], "kind: Evacuation\n"): // likewise

@@ -11,10 +11,10 @@ import (
 	"github.com/federator/federator/ingress/provisioner"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/problem"
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/mesh/sidecarcheck"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 var (

@@ -20,10 +20,10 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/restmapper"
 
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // fieldManager is the name under which the command line writes.

@@ -22,13 +22,13 @@ import (
 	"github.com/federator/federator/install/components"
 	"github.com/federator/federator/install/keeping"
 	"github.com/federator/federator/internal/api/pb"
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/mesh/sidecarcheck"
 	"github.com/federator/federator/replica/objectsync"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // The annotations of a Secret that this package made, besides [pod.ExpiresAnnotation].
@@ -160,7 +160,7 @@ func (f *Facts) lookAtCRDs(ctx context.Context, c *laptop.Cluster) {
 }
 
 func ownKinds() []string {
-	plurals := []string{"resolutionpolicies", "drills"} // the kinds of package intents
+	var plurals []string
 	for _, r := range objectsync.Resources() {
 		if r.Group == v1alpha1.Group {
 			plurals = append(plurals, r.Resource)

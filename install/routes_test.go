@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/ingress/kubefeed"
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // clusterWithRoutes has a ServiceExport that opts in, a route that federator rejects, and one that

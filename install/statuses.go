@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // writtenStatus is a status that federator wrote on a user's object. Uninstalling removes it, because it would become stale.

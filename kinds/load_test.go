@@ -13,8 +13,8 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kinds"
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/support/must"
 )
 

@@ -16,7 +16,7 @@ func ResolutionPolicyKind() *Kind {
 		Info: Info{
 			Name: KindResolutionPolicy, Plural: "resolutionpolicies", Aliases: []string{"policy", "policies", "respol"},
 			Namespaced: true, GlobalName: catalog.DefaultPolicy, StoredAs: catalog.KindPolicy, Role: catalog.RoleOperator,
-			Kubernetes: Resource{Component: kindindex.Core}, // package intents reads it
+			Kubernetes: Resource{Component: kindindex.Core},
 		},
 		Validate: locality.ValidatePolicy,
 		Read:     readPolicy,

@@ -21,16 +21,12 @@ import (
 // Cluster holds the clients for the local cluster, and the informers that the whole process
 // shares. Request listers and add handlers before calling [Cluster.Run].
 type Cluster struct {
-	Core      kubernetes.Interface
-	MCS       mcs.Interface
-	Federator *Federator
+	Core kubernetes.Interface
+	MCS  mcs.Interface
 	// CoreInformers and MCSInformers drop managed fields, which are unused and make up most of
 	// an object's size.
 	CoreInformers informers.SharedInformerFactory
 	MCSInformers  mcsinformers.SharedInformerFactory
-	// FederatorInformers watch federator's own kinds. If their CRDs are missing, the other
-	// informers still work. See [Cluster.Lacking].
-	FederatorInformers *FederatorInformers
 
 	monitor *apiMonitor
 	// listWatcher makes the requests of [Cluster.NewInformer].
@@ -51,11 +47,7 @@ func New(config *rest.Config) (*Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubernetes: client of %s: %w", config.Host, err)
 	}
-	federatorClient, err := NewFederator(config)
-	if err != nil {
-		return nil, fmt.Errorf("kubernetes: client of %s: %w", config.Host, err)
-	}
-	c := &Cluster{Core: coreClient, MCS: mcsClient, Federator: federatorClient, monitor: newAPIMonitor(coreClient)}
+	c := &Cluster{Core: coreClient, MCS: mcsClient, monitor: newAPIMonitor(coreClient)}
 	if err := c.openInformers(core, config); err != nil {
 		return nil, fmt.Errorf("kubernetes: informers of %s: %w", config.Host, err)
 	}
@@ -73,20 +65,15 @@ func (c *Cluster) openInformers(core, custom *rest.Config) error {
 	if err != nil {
 		return err
 	}
-	federatorClient, err := NewFederator(c.monitor.listWatch.wrap(custom))
-	if err != nil {
-		return err
-	}
 	if c.listWatcher, err = dynamic.NewForConfig(c.monitor.listWatch.wrap(custom)); err != nil {
 		return err
 	}
 	c.CoreInformers, c.MCSInformers = Informers(coreClient, mcsClient)
-	c.FederatorInformers = NewFederatorInformers(federatorClient)
 	return nil
 }
 
 // NewInformer returns an informer of unstructured objects, which the caller runs. [Cluster.State]
-// and [Cluster.Lacking] cover it like the shared informers.
+// and [Cluster.Lacking] cover it like the shared informers. If its CRD is missing, the other informers still work.
 func (c *Cluster) NewInformer(resource schema.GroupVersionResource) cache.SharedIndexInformer {
 	client := c.listWatcher.Resource(resource)
 	list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return client.List(ctx, o) }
@@ -99,14 +86,12 @@ func (c *Cluster) NewInformer(resource schema.GroupVersionResource) cache.Shared
 func (c *Cluster) Run(done <-chan struct{}) {
 	c.CoreInformers.Start(done)
 	c.MCSInformers.Start(done)
-	c.FederatorInformers.Start(done)
 	if c.monitor != nil {
 		c.monitor.run(done)
 	}
 	<-done
 	c.CoreInformers.Shutdown()
 	c.MCSInformers.Shutdown()
-	c.FederatorInformers.Shutdown()
 }
 
 // State returns since when and why the informers' caches may be stale. The error is nil if the

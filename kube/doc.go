@@ -9,14 +9,8 @@
 //   - kube/exports publishes the Services that ServiceExports select (Multi-Cluster Services
 //     API, KEP-1645).
 //   - kube/imports writes ServiceImports, derived Services and EndpointSlices.
-//   - replica/intents reconciles ResolutionPolicies and Drills with the federation. Their types
-//     are in kube/api.
 //   - kube/attest authenticates pods by their service account tokens.
 //   - kube/pod handles the addresses and membership of a replica that runs in a StatefulSet.
 //
-// Subpackages that run in the command line, with the operator's kubeconfig:
-//
-//   - kube/laptop connects to clusters, and to the replicas in their pods.
-//   - install installs, joins, checks and removes clusters.
-//   - install/corefile edits the CoreDNS configuration.
+// kube/laptop runs in the command line. With the operator's kubeconfig, it connects to clusters and to the replicas in their pods.
 package kube

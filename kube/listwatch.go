@@ -20,7 +20,6 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/kube/api/v1alpha1"
 )
 
 // ErrNotInstalled means that the API server does not serve a kind of object.
@@ -158,7 +157,7 @@ func (lw *retryingListWatch) relisted() bool {
 
 // optional reports whether a path belongs to a kind whose CRD is optional: one of federator, or of the Gateway API.
 func optional(path string) bool {
-	return strings.HasPrefix(path, "/apis/"+v1alpha1.Group+"/") || ofGatewayAPI(path)
+	return strings.HasPrefix(path, "/apis/federator.dev/") || ofGatewayAPI(path)
 }
 
 func ofGatewayAPI(path string) bool {
@@ -363,7 +362,7 @@ func (t *retryingTransport) classify(request informerRequest, resp *http.Respons
 		case ofGatewayAPI(request.path):
 			crds = "of the Gateway API"
 		case optional(request.path):
-			crds = "of " + v1alpha1.GroupVersion().String()
+			crds = "of federator.dev/v1alpha1"
 		}
 		return &fault{since: now, err: fmt.Errorf("kubernetes: %w %s; install the CRDs %s; no restart is needed", ErrNotInstalled, resource, crds)}, true
 	case http.StatusForbidden:

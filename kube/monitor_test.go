@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/test/support/await"
@@ -276,7 +277,11 @@ func TestMonitorToleratesForbiddenOptionalKinds(t *testing.T) {
 // installed.
 func TestMonitorToleratesMissingFederatorCRDs(t *testing.T) {
 	s := newServer(t)
-	cluster := connect(t, s, func(c *Cluster) { c.FederatorInformers.ResolutionPolicies() })
+	cluster := connect(t, s)
+	policies := cluster.NewInformer(schema.GroupVersionResource{Group: "federator.dev", Version: "v1alpha1", Resource: "resolutionpolicies"})
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { policies.RunWithContext(t.Context()) })
 	lacking := func() error {
 		_, err := cluster.Lacking("resolutionpolicies")
 		return err
@@ -293,7 +298,7 @@ func TestMonitorToleratesMissingFederatorCRDs(t *testing.T) {
 	s.mu.Lock()
 	s.federatorInstalled = true // installs federator's CRDs
 	s.mu.Unlock()
-	for !cluster.FederatorInformers.ResolutionPolicies().HasSynced() {
+	for !policies.HasSynced() {
 		time.Sleep(5 * time.Millisecond)
 	}
 	if err := lacking(); err != nil {

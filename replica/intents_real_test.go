@@ -23,10 +23,9 @@ import (
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds"
-	"github.com/federator/federator/kube"
-	"github.com/federator/federator/kube/api/v1alpha1"
-	"github.com/federator/federator/replica/intents"
 	"github.com/federator/federator/replica/kubecluster"
+	"github.com/federator/federator/replica/objectsync"
+	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
@@ -126,7 +125,7 @@ func (fed *kubeFederation) createPolicy(region, name string, order ...v1alpha1.L
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec:       v1alpha1.ResolutionPolicySpec{Service: "checkout", RegionOrder: order},
 	}
-	_, err := fed.world.Cluster(region).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Create(fed.Context(), p,
+	_, err := fed.world.Cluster(region).ResolutionPolicies("shop").Create(fed.Context(), p,
 		metav1.CreateOptions{})
 	must.OK(fed, err)
 }
@@ -143,7 +142,7 @@ func (fed *kubeFederation) awaitConditions(region, name, want, message string) {
 	}()
 	// The timeout is long, because a replica polls only once a minute for a CRD that has been missing for two minutes.
 	await.True(fed.T, 90*time.Second, fmt.Sprintf("policy %s of %s says %s: %s", name, region, want, message), func() bool {
-		p, err := fed.world.Cluster(region).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Get(fed.Context(), name,
+		p, err := fed.world.Cluster(region).ResolutionPolicies("shop").Get(fed.Context(), name,
 			metav1.GetOptions{})
 		if err != nil || len(p.Status.Conditions) == 0 {
 			found = fmt.Sprint(err)
@@ -279,7 +278,7 @@ func TestResolutionPolicyOnRealAPIServers(t *testing.T) {
 	})
 	fed.awaitRegionOrder("us-west", "eu-central")
 	must.OK(fed, fed.world.Cluster(west).StartAPIServer(t.Context()))
-	must.OK(fed, fed.world.Cluster(west).Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop").Delete(t.Context(), "old",
+	must.OK(fed, fed.world.Cluster(west).ResolutionPolicies("shop").Delete(t.Context(), "old",
 		metav1.DeleteOptions{}))
 	fed.awaitRegionOrder("eu-central")
 	fed.awaitConditions(east, "young", stateInForce, "")
@@ -296,8 +295,8 @@ func (fed *kubeFederation) createDrill(name, region string, hold v1alpha1.Durati
 	return have
 }
 
-func (fed *kubeFederation) drills() *kube.Drills {
-	return fed.world.Cluster("us-west").Clients.Federator.FederatorV1alpha1().Drills("shop")
+func (fed *kubeFederation) drills() controlplane.Resources[v1alpha1.Drill] {
+	return fed.world.Cluster("us-west").Drills("shop")
 }
 
 // awaitDrill waits until a Drill's status, formatted as "PHASE OUTCOME, TYPE=STATUS REASON, ...", equals want, and returns the
@@ -355,8 +354,8 @@ func TestDrillOnRealAPIServers(t *testing.T) {
 		t.Errorf("expected both regions to have voted for the drill, found %+v", over.Regions)
 	}
 
-	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", intents.DrillStarted, "Normal drill kube-")
-	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", intents.DrillEnded, "Normal the drill has ended: succeeded")
+	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", objectsync.DrillStarted, "Normal drill kube-")
+	fed.expectEventPrefix("us-west", v1alpha1.KindDrill, "short", objectsync.DrillEnded, "Normal the drill has ended: succeeded")
 
 	// While a long drill holds, a drill that overlaps it is refused.
 	long := fed.createDrill("long", "eu-central", "1h")

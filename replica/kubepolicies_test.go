@@ -18,12 +18,14 @@ import (
 	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/replica/kubecluster"
+	"github.com/federator/federator/replica/objectsync"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
 )
 
-func intentsOf(a *agent) kubecluster.Intents {
-	return kubecluster.Intents{Region: a.region, Members: a.members, Runner: a.drills, Catalog: a.catalog}
+// putPolicy stores a ResolutionPolicy as the controller of a Kubernetes cluster does.
+func putPolicy(ctx context.Context, r *Replica, origin catalog.PolicyOrigin, p *catalog.ClusterPolicy, seen catalog.ObjectVersion) error {
+	return kubecluster.ObjectStore{Members: r.members, Region: r.region}.PutObject(ctx, origin.Key(), must.Get(json.Marshal(p)), seen)
 }
 
 // The region stores policies and routes from its own Kubernetes cluster, and from a cluster gone-1 that it does not have.
@@ -37,7 +39,7 @@ func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 	removedCluster := catalog.PolicyOrigin{Cluster: "gone-1", Namespace: "shop", Name: "old"}
 	policy := &catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now()}
 	for _, origin := range []catalog.PolicyOrigin{ownCluster, removedCluster} {
-		if err := intentsOf(a).PutPolicy(ctx, origin, policy, catalog.ObjectVersion{}); err != nil {
+		if err := putPolicy(ctx, a.Replica, origin, policy, catalog.ObjectVersion{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -99,7 +101,7 @@ func TestPoliciesOfDeletedClusterAreDeleted(t *testing.T) {
 
 		origin := catalog.PolicyOrigin{Cluster: "r1-2", Namespace: "shop", Name: "web"}
 		policy := &catalog.ClusterPolicy{Service: "web", CreatedAt: time.Now()}
-		must.OK(t, intentsOf(&agent{Replica: first.Replica}).PutPolicy(ctx, origin, policy, catalog.ObjectVersion{}))
+		must.OK(t, putPolicy(ctx, first.Replica, origin, policy, catalog.ObjectVersion{}))
 		expectInForce := func(want bool) {
 			must.OK(t, f.retry(func() error {
 				if _, inForce := first.catalog.Conditions().Policies["shop/web"]; inForce != want {
@@ -123,7 +125,7 @@ func TestPutPolicyReplacesObservedVersion(t *testing.T) {
 	defer cancel()
 	origin := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
 	write := func(seen catalog.ObjectVersion, order ...string) error {
-		return intentsOf(a).PutPolicy(ctx, origin, &catalog.ClusterPolicy{
+		return putPolicy(ctx, a.Replica, origin, &catalog.ClusterPolicy{
 			Service:   "checkout",
 			CreatedAt: time.Now(),
 			Policy:    catalog.Policy{RegionOrder: order},
@@ -141,7 +143,7 @@ func TestPutPolicyReplacesObservedVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := storedVersion()
-	if err := write(catalog.ObjectVersion{}, "by a writer that knows of none"); !errors.Is(err, state.ErrConflict) {
+	if err := write(catalog.ObjectVersion{}, "by a writer that knows of none"); !errors.Is(err, objectsync.ErrConflict) {
 		t.Errorf("expected a conflict, found %v", err)
 	}
 
@@ -165,10 +167,7 @@ func TestPutPolicyReplacesObservedVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen := catalog.ObjectVersion{}
-	for _, o := range intentsOf(a).Policies() {
-		seen = o.Version
-	}
+	seen := a.catalog.Object(origin.Key()).Version
 	if seen != last.Version {
 		t.Fatalf("expected to see %v, found %v", last.Version, seen)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 	kubeimports "github.com/federator/federator/kube/imports"
-	"github.com/federator/federator/replica/intents"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/suite"
 )
@@ -45,12 +44,10 @@ func TestKubernetesSectionIsValidated(t *testing.T) {
 	}
 }
 
-// The limits of imports and of policies and drills must add up to at most 200 writes per second to the API server.
+// The limits of the writer of imports must add up to at most 200 writes per second to the API server.
 func TestKubernetesWriteRateIsLimited(t *testing.T) {
-	// Each package tests that it keeps to its own limit.
-	if sum := kubeimports.MostWritesPerSecond + intents.MostWritesPerSecond; sum > 200 {
-		t.Errorf("imports %d, policies and drills %d: expected 200 in all, found %d", kubeimports.MostWritesPerSecond,
-			intents.MostWritesPerSecond, sum)
+	if sum := kubeimports.MostWritesPerSecond; sum > 200 {
+		t.Errorf("expected at most 200 writes per second, found %d", sum)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package crdsync is what the controllers of custom resources (replica/intents, objectsync and kubesync) have in common.
+// Package crdsync is what the controllers of custom resources (objectsync and kubesync) have in common.
 // [Loop] decides when to reconcile, [List] whether a missing object was deleted, and [StatusWriter] writes the statuses.
 package crdsync
 

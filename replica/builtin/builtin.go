@@ -16,15 +16,15 @@ import (
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/kinds/policykinds"
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/machine/maintenancerun"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // All returns every kind, in the order of a [kinds.Registry].
 func All() kinds.Registry {
 	first := kinds.Registry{
 		kinds.RegionTrustKind(), bundle.Declaration(), kinds.ExportRuleKind(), kinds.StaticServiceKind(), kinds.DrillGateKind(),
-		kinds.ResolutionPolicyKind(), policykinds.MTLSPolicyKind(), policykinds.AccessPolicyKind(), kinds.DrillScheduleKind(), drill(),
+		kinds.ResolutionPolicyKind(), policykinds.MTLSPolicyKind(), policykinds.AccessPolicyKind(), kinds.DrillScheduleKind(), DrillKind(),
 		kubespec.Declaration(),
 	}
 	last := kinds.Registry{
@@ -43,7 +43,7 @@ func Kinds() kinds.Registry {
 
 // Copied returns the name of each kind that is copied from Kubernetes clusters, by the kind of its copies.
 func Copied() map[catalog.ObjectKind]string {
-	names := map[catalog.ObjectKind]string{catalog.KindClusterPolicy: kinds.ResolutionPolicyKind().Name} // package intents copies these
+	names := map[catalog.ObjectKind]string{catalog.KindClusterPolicy: kinds.ResolutionPolicyKind().Name}
 	for _, k := range All() {
 		if k.Kubernetes.CopiedAs != "" {
 			names[k.Kubernetes.CopiedAs] = k.Name
@@ -52,8 +52,8 @@ func Copied() map[catalog.ObjectKind]string {
 	return names
 }
 
-// drill is read by package intents. It is declared here, because its type is in a released package.
-func drill() *kinds.Kind {
+// DrillKind declares the Kubernetes resource that starts a drill.
+func DrillKind() *kinds.Kind {
 	return kinds.Declare(kinds.Declaration[v1alpha1.DrillSpec]{Info: kinds.Info{
 		Name:       "Drill",
 		Plural:     v1alpha1.ResourceDrills,

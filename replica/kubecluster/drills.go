@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/kube/api/v1alpha1"
-	"github.com/federator/federator/replica/intents"
+	"github.com/federator/federator/replica/objectsync"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // maxFindings limits the findings that the status of a Drill lists.
@@ -21,17 +21,14 @@ const maxFindings = 5
 // maxStatusRegions is the limit of the Drill CRD on the regions in a status.
 const maxStatusRegions = 64
 
-// Drills returns the failover drills that this region started. Like the other methods in this file, it implements
-// [intents.Federation] for the controller of the cluster's Drill resources.
-func (i Intents) Drills() []catalog.DrillView {
-	return slices.DeleteFunc(i.Catalog.Drills(), func(v catalog.DrillView) bool { return v.Region != i.Members.Self.Region })
-}
+// drillStarter implements [objectsync.Drills].
+type drillStarter struct{ *drillrun.Runner }
 
 // Report summarizes a drill for the status of its Drill resource.
-func (i Intents) Report(v *catalog.DrillView) intents.DrillReport {
+func (i drillStarter) Report(v *catalog.DrillView) objectsync.DrillReport {
 	members := i.Members.Regions()
 	r := drill.MakeReport(drillrun.Story(i.Catalog, *v, members, i.Catalog.Now()))
-	out := intents.DrillReport{
+	out := objectsync.DrillReport{
 		Outcome: string(r.Outcome), Detail: r.Detail, Verdict: string(r.Verdict),
 		Lookups: r.Totals.Lookups, Failed: r.Totals.Failed, Begun: v.Begun, Ended: v.Ended,
 	}
@@ -43,9 +40,9 @@ func (i Intents) Report(v *catalog.DrillView) intents.DrillReport {
 	return out
 }
 
-// StartDrill implements [intents.Federation]. It starts the drill as an operator of this region would,
+// StartDrill implements [objectsync.Drills]. It starts the drill as an operator of this region would,
 // without force. The ID shows whether the drill was already started.
-func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
+func (i drillStarter) StartDrill(ctx context.Context, d catalog.Drill) error {
 	if err := i.Region.CatchUp(ctx); err != nil {
 		return err
 	}
@@ -63,11 +60,11 @@ func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
 	}
 	if known := i.Members.Regions(); !slices.Contains(known, d.Scope.Region) {
 		slices.Sort(known)
-		return &intents.Refusal{Reason: v1alpha1.ReasonUnsafe, Message: "there is no region " + d.Scope.Region + "; the regions are " + strings.Join(known, ", ")}
+		return &objectsync.Refusal{Reason: v1alpha1.ReasonUnsafe, Message: "there is no region " + d.Scope.Region + "; the regions are " + strings.Join(known, ", ")}
 	}
-	drillrun.AwaitFreeVote(ctx, i.Runner.Catalog, i.Members.Self.Region)
+	drillrun.AwaitFreeVote(ctx, i.Catalog, i.Members.Self.Region)
 	if unsafe := drill.Unsafe(i.Runner.Judge(d)); len(unsafe) > 0 {
-		return &intents.Refusal{Reason: v1alpha1.ReasonUnsafe, Message: "its plan is unsafe: " + strings.Join(unsafe[:min(len(unsafe), maxFindings)], "; ")}
+		return &objectsync.Refusal{Reason: v1alpha1.ReasonUnsafe, Message: "its plan is unsafe: " + strings.Join(unsafe[:min(len(unsafe), maxFindings)], "; ")}
 	}
 	err := i.Runner.Propose(ctx, &state.StartDrill{Drill: d})
 	if !errors.Is(err, state.ErrConflict) {
@@ -76,11 +73,11 @@ func (i Intents) StartDrill(ctx context.Context, d catalog.Drill) error {
 	if i.has(key) {
 		return nil // the conflict was with this same drill
 	}
-	return &intents.Refusal{Reason: v1alpha1.ReasonTaken, Message: err.Error()}
+	return &objectsync.Refusal{Reason: v1alpha1.ReasonTaken, Message: err.Error()}
 }
 
 // has reports whether the region's state has an object that is not deleted.
-func (i Intents) has(key catalog.ObjectKey) (exists bool) {
+func (i drillStarter) has(key catalog.ObjectKey) (exists bool) {
 	i.Region.Read(func(s *state.State) {
 		o := s.Object(key)
 		exists = o != nil && !o.Deleted
@@ -88,8 +85,8 @@ func (i Intents) has(key catalog.ObjectKey) (exists bool) {
 	return exists
 }
 
-// StopDrill implements [intents.Federation].
-func (i Intents) StopDrill(ctx context.Context, id, reason string) error {
+// StopDrill implements [objectsync.Drills].
+func (i drillStarter) StopDrill(ctx context.Context, id, reason string) error {
 	return i.Runner.Propose(ctx, &state.MarkBallot{Drill: id, End: &catalog.DrillEnd{
 		Outcome: catalog.OutcomeStopped, Reason: brief.Clip(reason, 1000, "..."), Actor: i.Region.Meta().Actor, At: i.Catalog.Now().UTC(),
 	}})

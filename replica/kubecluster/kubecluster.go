@@ -42,7 +42,6 @@ import (
 	"github.com/federator/federator/mesh/localcatalog"
 	"github.com/federator/federator/mesh/localsource"
 	"github.com/federator/federator/peering/membership"
-	"github.com/federator/federator/replica/intents"
 	"github.com/federator/federator/replica/kubesync"
 	"github.com/federator/federator/replica/objectsync"
 	"github.com/federator/federator/source/setmerge"
@@ -57,7 +56,6 @@ type Cluster struct {
 	Signer  *podsigner.Signer
 	Exports *kubeexports.Source
 	Writer  *kubeimports.Writer
-	intents *intents.Registrar
 	objects *objectsync.Syncer
 	VIPs    *kubeimports.VIPs
 	Pods    *podzones.Index
@@ -184,11 +182,7 @@ func Open(c Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := k.openObjects(); err != nil {
-		return nil, err
-	}
-	k.intents, err = k.openIntents()
-	return k, err
+	return k, k.openObjects()
 }
 
 // OpenSigner prepares the signer of the cluster's pod certificates, before [Cluster.Run]. The Lease holder gets the first try at
@@ -206,7 +200,7 @@ func (k *Cluster) Foundation() string { return cmp.Or(k.Region.Foundation(), k.p
 // Run reads and writes the cluster until ctx ends.
 func (k *Cluster) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for _, loop := range []func(context.Context) error{k.watch, k.writeImports, k.notifyWriter, k.notify, k.runIntents, k.runObjects, k.Signer.Run} {
+	for _, loop := range []func(context.Context) error{k.watch, k.writeImports, k.notifyWriter, k.notify, k.runObjects, k.Signer.Run} {
 		g.Go(func() error { return loop(ctx) })
 	}
 	if k.Local != nil {

@@ -3,6 +3,7 @@ package kubecluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,13 +12,14 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/failover/rollout/rolloutrun"
+	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/membership"
 	"github.com/federator/federator/replica/objectsync"
 )
 
-// openObjects prepares the controller that copies the cluster's routes and their policies to the federation.
+// openObjects prepares the controller that copies the cluster's custom resources to the federation.
 func (k *Cluster) openObjects() error {
 	client, err := dynamic.NewForConfig(k.access)
 	if err != nil {
@@ -27,8 +29,8 @@ func (k *Cluster) openObjects() error {
 	config := objectsync.Config{
 		API: api, Services: k.Exports,
 		Cluster: k.self.Cluster, Region: k.self.Region, TrustDomain: k.Members.TrustDomain, Catalog: k.Catalog,
-		Federation: objectStore{k.Members, Intents{Region: k.Region, Catalog: k.Catalog}}, Leading: k.Writer.Leading,
-		Rollouts: rolloutStarter{k}, External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
+		Federation: ObjectStore{k.Members, k.Region}, Leading: k.Writer.Leading, RecordEvent: k.Writer.Tell,
+		Rollouts: rolloutStarter{k}, Drills: drillStarter{k.Drills}, External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
 	}
 	if k.Local != nil { // the cluster's own catalog, which exists only with sidecars or ingress
 		config.Local, config.WithoutSidecars = k.Local, !k.Sidecars
@@ -47,8 +49,8 @@ func (k *Cluster) openObjects() error {
 	return err
 }
 
-// runObjects runs the controller of routes and policies. It waits for the local region's state, which says which
-// backends the stored routes need.
+// runObjects runs the controller of custom resources. It waits for the local region's state, which says which backends the stored
+// routes need, and which drills have started.
 func (k *Cluster) runObjects(ctx context.Context) error {
 	for !k.Loaded() {
 		if !wait.For(ctx, 20*time.Millisecond) {
@@ -59,18 +61,42 @@ func (k *Cluster) runObjects(ctx context.Context) error {
 	return nil
 }
 
-// objectStore lets the controller write objects to the region's Raft log. It implements [objectsync.Federation].
-type objectStore struct {
+// ObjectStore lets the controller write objects to the region's Raft log. It implements [objectsync.Federation].
+type ObjectStore struct {
 	*membership.Members
-	intents Intents
+	Region *consensus.Region
 }
 
-func (s objectStore) PutObject(ctx context.Context, key catalog.ObjectKey, spec []byte, seen catalog.ObjectVersion) error {
-	err := s.intents.put(ctx, key, spec, seen)
+// PutObject implements [objectsync.Federation].
+func (s ObjectStore) PutObject(ctx context.Context, key catalog.ObjectKey, spec []byte, seen catalog.ObjectVersion) error {
+	err := s.adopt(ctx, key, seen)
+	if err == nil {
+		err = s.Region.Write(ctx, &state.PutObject{ObjectKey: key, Spec: spec, Deleted: spec == nil, Seen: &seen})
+	}
 	if errors.Is(err, state.ErrConflict) {
 		return objectsync.ErrConflict
 	}
 	return err
+}
+
+// adopt copies the version seen from the catalog into Raft if Raft has an older one, as after a restore from a backup. A write
+// that expects that version would otherwise conflict.
+func (s ObjectStore) adopt(ctx context.Context, key catalog.ObjectKey, seen catalog.ObjectVersion) error {
+	var inRaft catalog.ObjectVersion
+	s.Region.Read(func(stored *state.State) {
+		if o := stored.Object(key); o != nil {
+			inRaft = o.Version
+		}
+	})
+	if inRaft.Compare(seen) >= 0 {
+		return nil
+	}
+	objects := s.Catalog.Objects()
+	at := slices.IndexFunc(objects, func(o *catalog.Object) bool { return o.ObjectKey == key && o.Version == seen })
+	if at < 0 {
+		return nil // the object has changed meanwhile, and the write will report the conflict
+	}
+	return s.Region.Write(ctx, &state.MergeObjects{Objects: []catalog.Object{*objects[at]}})
 }
 
 // rolloutStarter implements [objectsync.Rollouts]. In its methods, document is the NAMESPACE/NAME of a Kubernetes object.

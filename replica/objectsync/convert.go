@@ -86,7 +86,7 @@ func (c *converter) convert(k *kind, object *unstructured.Unstructured) *item {
 	namespace := object.GetNamespace()
 	it := &item{kind: k, object: object, created: object.GetCreationTimestamp().UTC(), status: readStatus[objectStatus](object)}
 	it.origin = traffic.Origin{Kind: k.name, Cluster: c.cluster, Namespace: namespace, Name: c.storedName(namespace, object.GetName())}
-	it.key = catalog.ObjectKey{Kind: k.Kubernetes.CopiedAs, Name: c.cluster + "/" + it.origin.Path()}
+	it.key = catalog.ObjectKey{Kind: k.copiedAs, Name: c.cluster + "/" + it.origin.Path()}
 	if it.key.Kind != "" {
 		k.convert(c, it)
 	}
@@ -95,7 +95,7 @@ func (c *converter) convert(k *kind, object *unstructured.Unstructured) *item {
 	case len(it.spec) > catalog.MaxSpec:
 		it.problem = &problem{reasonTooLarge, tooLarge(it.spec)}
 	default:
-		it.decoded = traffic.Decode(traffic.Stored{Kind: string(k.Kubernetes.CopiedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: it.spec})
+		it.decoded = traffic.Decode(traffic.Stored{Kind: string(k.copiedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: it.spec})
 		if it.decoded != nil && it.decoded.Invalid != "" {
 			it.problem = &problem{traffic.UnsupportedValue, it.decoded.Invalid}
 		}

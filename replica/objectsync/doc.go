@@ -1,6 +1,6 @@
-// Package objectsync copies a cluster's routes, ReferenceGrants, traffic policies, access policies
-// and mTLS policies to the federation, and reports what became of them in their status. It
-// also starts the rollouts that Rollout objects declare.
+// Package objectsync is the one way from a custom resource to the federation. It copies a cluster's routes, ReferenceGrants and
+// policies to the region's store, and reports what became of them in their status. It also starts the rollouts and drills that
+// Rollouts and Drills declare.
 //
 // The kinds come from package builtin, and kinds.go has the conversions of those that need one.
 // Everything else is shared by them:
@@ -15,9 +15,10 @@
 // If sidecars are enabled, every replica also gives the objects to its local catalog (local.go). An
 // object that concerns no published service then stays in the cluster.
 //
-// [ClusterAPI] keeps one informer for each resource, which [Syncer] shares with the Kubernetes side of ingress.
-// The loop and the status writer are those of package crdsync. replica/intents uses them for ResolutionPolicies and Drills.
+// The users of namespaces are not trusted. The number of objects and the rates of changes, rollouts and drills are limited for each
+// namespace and for the cluster. A missing object counts as deleted only while its informer is current, so nothing is deleted during an
+// outage of the API server. A second writer is harmless, because a write to the federation names the version that it replaces, and a
+// status update carries a resourceVersion.
 //
-// A second writer is harmless, because a write to the federation names the version that it
-// replaces, and a status update carries a resourceVersion.
+// [ClusterAPI] keeps one informer for each resource, which [Syncer] shares with the Kubernetes side of ingress.
 package objectsync

@@ -16,7 +16,7 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress/edgepolicy"
 	"github.com/federator/federator/kinds/egress"
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/support/crdfields"
 	"github.com/federator/federator/test/support/suite"
 )
@@ -43,12 +43,10 @@ func complaints(t *testing.T, name string, spec any) string {
 	text, _ := yaml.Marshal(spec)
 	data, _ := yaml.YAMLToJSON(text)
 	switch name {
-	case v1alpha1.KindResolutionPolicy:
-		var decoded v1alpha1.ResolutionPolicySpec
-		return fmt.Sprint(decoded.UnmarshalJSON(data), decoded.Unreadable)
 	case v1alpha1.KindDrill:
-		var decoded v1alpha1.DrillSpec
-		return fmt.Sprint(decoded.UnmarshalJSON(data), decoded.Unreadable)
+		drills := newDrillState()
+		drills.decode([]*unstructured.Unstructured{{Object: map[string]any{"spec": spec}}})
+		return fmt.Sprint(drills.refusals[""])
 	case string(edgepolicy.Kind):
 		return edgepolicy.Decode(traffic.Origin{}, data).Invalid
 	case "Rollout":

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -58,14 +59,19 @@ type harness struct {
 	// events lists the writes to the federation, and statusWrites counts those to the API server.
 	events       []string
 	statusWrites int
-	seq          uint64
-	version      int
+	// kubernetesEvents has the recorded Events by the kind, namespace and name of their object.
+	kubernetesEvents map[string][]string
+	metrics          *prometheus.Registry
+	seq              uint64
+	version          int
 }
 
 // conditions are the faults that a test can inject.
 type conditions struct {
 	outage, oldReplicas, raftDown       error
 	uninstalled, oldRBAC, publisherDown bool
+	// notLeading makes another replica the writer, and statusesForbidden makes the API server refuse all statuses.
+	notLeading, statusesForbidden bool
 	// maxProtocol, unless it is zero, is the newest protocol that all replicas support.
 	maxProtocol int
 	// sidecars and onlyIngress are read only at the start.
@@ -73,7 +79,7 @@ type conditions struct {
 }
 
 func resourceOf(name string) schema.GroupVersionResource {
-	for _, k := range append(localKinds(storedKinds(), true), rolloutKind()) {
+	for _, k := range append(localKinds(storedKinds(), true), rolloutKind(), drillKind()) {
 		if string(k.name) == name {
 			return schema.GroupVersionResource{Group: k.Group(), Version: k.Versions()[0], Resource: k.Plural}
 		}
@@ -91,20 +97,22 @@ func serviceName(s string) catalog.ServiceName {
 func scenario(t *testing.T, initially conditions, test func(*harness)) {
 	synctest.Test(t, func(t *testing.T) {
 		lists := map[schema.GroupVersionResource]string{}
-		for _, k := range append(localKinds(storedKinds(), true), rolloutKind()) {
+		for _, k := range append(localKinds(storedKinds(), true), rolloutKind(), drillKind()) {
 			lists[resourceOf(string(k.name))] = string(k.name) + "List"
 		}
 		h := &harness{
 			T: t, FakeDynamicClient: fake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), lists), catalog: catalog.New(region, region),
 			conditions: initially, exports: map[catalog.ServiceName]exportState{}, seq: 1,
+			kubernetesEvents: map[string][]string{}, metrics: prometheus.NewRegistry(),
 			services: map[catalog.ServiceName]bool{serviceName("shop/v1"): true, serviceName("shop/v2"): true, serviceName("other/api"): true},
 		}
 		h.PrependReactor("update", "*", h.updateStatus)
 		must.OK(h, h.catalog.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: cluster}}}}, time.Now()))
 		h.export("shop/checkout", true)
 		config := Config{
-			API: h, Services: h, Federation: h, Rollouts: h, Cluster: cluster, Region: region, TrustDomain: "example.org", Catalog: h.catalog,
-			Leading: func() bool { return true }, Log: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry(),
+			API: h, Services: h, Federation: h, Rollouts: h, Drills: h, RecordEvent: h.recordEvent,
+			Cluster: cluster, Region: region, TrustDomain: "example.org", Catalog: h.catalog,
+			Leading: func() bool { return !h.injected().notLeading }, Log: slog.New(slog.DiscardHandler), Metrics: h.metrics,
 		}
 		if initially.sidecars || initially.onlyIngress {
 			h.local = newLocalCatalog(h.catalog)
@@ -192,6 +200,9 @@ func (h *harness) get(kind, name string) *unstructured.Unstructured {
 // updateStatus adds the check of the resource version that the fake lacks.
 func (h *harness) updateStatus(a clienttesting.Action) (bool, runtime.Object, error) {
 	next := a.(clienttesting.UpdateAction).GetObject().(*unstructured.Unstructured)
+	if h.injected().statusesForbidden {
+		return true, nil, apierrors.NewForbidden(a.GetResource().GroupResource(), next.GetName(), errors.New("no permission"))
+	}
 	old, err := h.Tracker().Get(a.GetResource(), a.GetNamespace(), next.GetName())
 	if err != nil || old.(*unstructured.Unstructured).GetResourceVersion() != next.GetResourceVersion() {
 		return true, nil, apierrors.NewConflict(a.GetResource().GroupResource(), next.GetName(), err)
@@ -232,6 +243,26 @@ func (h *harness) takeEvents() (events []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	events, h.events = h.events, nil
+	return events
+}
+
+func (h *harness) recordEvent(on *corev1.ObjectReference, warning bool, reason, message string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if on.UID == "" {
+		h.Errorf("kubectl describe would not show an Event on %+v", on)
+	}
+	key := on.Kind + " " + on.Namespace + "/" + on.Name
+	severity := map[bool]string{true: "Warning", false: "Normal"}[warning]
+	h.kubernetesEvents[key] = append(h.kubernetesEvents[key], fmt.Sprintf("%s %s: %s", severity, reason, message))
+}
+
+// takeKubernetesEvents returns the Events of an object since the last call.
+func (h *harness) takeKubernetesEvents(kind, name string) []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	events := h.kubernetesEvents[kind+" "+name]
+	delete(h.kubernetesEvents, kind+" "+name)
 	return events
 }
 

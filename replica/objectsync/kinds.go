@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/defaults"
@@ -17,6 +18,7 @@ import (
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // GatewayGroup is the API group of routes and ReferenceGrants.
@@ -26,6 +28,8 @@ const GatewayGroup = kinds.GatewayGroup
 type kind struct {
 	*kinds.Kind
 	name traffic.Kind
+	// copiedAs is the kind of the stored objects, or "" if none are stored.
+	copiedAs catalog.ObjectKind
 	// convert fills in an item from its object.
 	convert func(*converter, *item)
 	// localize, if set, fills in the part of a converted item that the cluster's sidecars get.
@@ -41,6 +45,7 @@ type kind struct {
 // newKind has a case for each kind whose spec is not stored and merged as it is.
 func newKind(declared *kinds.Kind) *kind {
 	k := &kind{Kind: declared, name: traffic.Kind(declared.Name), convert: (*converter).verbatim, localize: localizeTraffic}
+	k.copiedAs = declared.Kubernetes.CopiedAs
 	switch k.name {
 	case traffic.ReferenceGrant:
 		k.convert = (*converter).grant
@@ -69,6 +74,10 @@ func newKind(declared *kinds.Kind) *kind {
 	case kubespec.Kind:
 		k.convert = (*converter).evacuation
 		k.localize = nil
+	case v1alpha1.KindResolutionPolicy:
+		k.copiedAs = catalog.KindClusterPolicy
+		k.convert = (*converter).resolutionPolicy
+		k.localize = nil
 	case egress.Kind:
 		k.localize = localizeEgress
 	case external.Kind:
@@ -81,16 +90,20 @@ func (k *kind) isRoute() bool { return k.name.Is(traffic.CategoryRoute) }
 
 // isOnlyStored reports whether even the cluster's own sidecars get the kind from the federation's catalog.
 func (k *kind) isOnlyStored() bool {
-	return k.name == defaults.FederationPolicy || k.name == defaults.NamespacePolicy || k.name == gateway.Kind || k.name == kubespec.Kind
+	return slices.Contains([]traffic.Kind{
+		defaults.FederationPolicy, defaults.NamespacePolicy, gateway.Kind, kubespec.Kind, v1alpha1.KindResolutionPolicy,
+	}, k.name)
 }
 
 // kindsWhere returns the kinds that [traffic.Merge] reads, in which routes come before policies, and then the others by name.
-func kindsWhere(holds func(kinds.Resource) bool) []*kind {
+func kindsWhere(holds func(*kind) bool) []*kind {
 	var merged, others []*kind
-	for _, declared := range builtin.All().Where(func(k *kinds.Kind) bool { return holds(k.Kubernetes) }) {
-		if k := newKind(declared); k.name.Decoder() != nil {
+	for _, declared := range builtin.All() {
+		switch k := newKind(declared); {
+		case !holds(k):
+		case k.name.Decoder() != nil:
 			merged = append(merged, k)
-		} else {
+		default:
 			others = append(others, k)
 		}
 	}
@@ -100,16 +113,19 @@ func kindsWhere(holds func(kinds.Resource) bool) []*kind {
 
 // storedKinds returns the kinds that are copied to the federation.
 func storedKinds() []*kind {
-	return kindsWhere(func(r kinds.Resource) bool { return r.CopiedAs != "" })
+	return kindsWhere(func(k *kind) bool { return k.copiedAs != "" })
 }
 
 // sidecarKinds returns the kinds that only the cluster's sidecars get.
 func sidecarKinds() []*kind {
-	return kindsWhere(func(r kinds.Resource) bool { return r.Component == kindindex.Sidecars })
+	return kindsWhere(func(k *kind) bool { return k.Kubernetes.Component == kindindex.Sidecars })
 }
 
 // rolloutKind returns the kind whose objects start rollouts. They are not stored; see rollouts.go.
 func rolloutKind() *kind { return newKind(rollout.RolloutKind()) }
+
+// drillKind returns the kind whose objects start drills. They are not stored either; see drills.go.
+func drillKind() *kind { return newKind(builtin.DrillKind()) }
 
 // localKinds returns the kinds of a cluster with a local catalog. Without sidecars, nothing there enforces access.
 func localKinds(stored []*kind, sidecars bool) []*kind {
@@ -130,7 +146,7 @@ func (k *kind) preferredResource() schema.GroupVersionResource {
 
 // Resources returns the resources that a [Syncer] watches, in their preferred versions.
 func Resources() (all []schema.GroupVersionResource) {
-	for _, k := range append(storedKinds(), rolloutKind()) {
+	for _, k := range append(storedKinds(), rolloutKind(), drillKind()) {
 		all = append(all, k.preferredResource())
 	}
 	return all
@@ -139,7 +155,8 @@ func Resources() (all []schema.GroupVersionResource) {
 // RoutesAndPolicies returns the resources whose status says whether an object is accepted.
 func RoutesAndPolicies() (all []schema.GroupVersionResource) {
 	for _, k := range append(storedKinds(), sidecarKinds()...) {
-		if !k.Kubernetes.NoStatus && k.name != kubespec.Kind { // an Evacuation that has ended is no problem
+		// An Evacuation that has ended is no problem, and a ResolutionPolicy has other conditions.
+		if !k.Kubernetes.NoStatus && k.name != kubespec.Kind && k.name != v1alpha1.KindResolutionPolicy {
 			all = append(all, k.preferredResource())
 		}
 	}

@@ -54,7 +54,7 @@ func localRoute(it *item, route traffic.Route, warnings []error, rejection *prob
 		return &localItem{problem: rejection}
 	}
 	spec := encode(it.created, route)
-	decoded := traffic.Decode(traffic.Stored{Kind: string(it.kind.Kubernetes.CopiedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: spec})
+	decoded := traffic.Decode(traffic.Stored{Kind: string(it.kind.copiedAs), Name: it.key.Name, WrittenAt: time.Now(), Spec: spec})
 	if decoded.Invalid != "" {
 		return &localItem{problem: &problem{traffic.UnsupportedValue, decoded.Invalid}}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // The limits on the stored objects of each kind. Objects that are already stored come first, and
@@ -36,9 +37,9 @@ func (s *stored) exists() bool { return s != nil && !s.Deleted }
 
 // input is the state that a plan depends on.
 type input struct {
-	region string
-	kinds  []*kind
-	items  map[*kind][]*item
+	region, cluster string
+	kinds           []*kind
+	items           map[*kind][]*item
 	// current is true for the kinds whose items are complete and current. Others are left alone.
 	current map[*kind]bool
 	stored  map[catalog.ObjectKey]*stored
@@ -46,6 +47,8 @@ type input struct {
 	// replica that writes no statuses.
 	verdicts       map[traffic.Origin][]traffic.Status
 	accessVerdicts map[traffic.Origin]access.Status
+	// standings say which of the stored ResolutionPolicies are in effect. The map is nil where verdicts is.
+	standings map[catalog.ObjectKey]catalog.PolicyStanding
 	// local has the verdicts of the cluster's sidecars. Its maps are nil where verdicts is.
 	local localVerdicts
 	// unsupported says which replicas do not understand the kinds yet. It is nil if all do.
@@ -78,6 +81,8 @@ type write struct {
 type plan struct {
 	writes   []write
 	statuses []statusUpdate
+	// resolutionPolicies counts those by the reason of their condition Ready.
+	resolutionPolicies map[string]int
 	// backends are the local Services that routes name.
 	backends map[catalog.ServiceName]struct{}
 }
@@ -104,7 +109,7 @@ func makePlan(in *input) plan {
 	refs := in.findReferences(decisions, in.items[grantKind])
 	decisions = append(in.decide(grantKind, refs.neededGrants), decisions...)
 
-	p := plan{backends: refs.backends}
+	p := plan{backends: refs.backends, resolutionPolicies: map[string]int{}}
 	kept := map[catalog.ObjectKey]bool{}
 	for _, d := range decisions {
 		kept[d.key] = kept[d.key] || d.claimed()
@@ -118,8 +123,10 @@ func makePlan(in *input) plan {
 			w.blocked, w.withdraws = in.blocker(d, refs), d.withdraws(old)
 			p.writes = append(p.writes, w)
 		}
-		if status := in.statusOf(d, pending); status != nil {
-			p.statuses = append(p.statuses, statusUpdate{d.kind, d.object, status})
+		if d.kind.name == v1alpha1.KindResolutionPolicy {
+			in.planResolutionStatus(d, pending, &p)
+		} else if status := in.statusOf(d, pending); status != nil {
+			p.statuses = append(p.statuses, statusUpdate{kind: d.kind, object: d.object, status: status})
 		}
 	}
 	p.writes = append(p.writes, in.deletions(kept)...)

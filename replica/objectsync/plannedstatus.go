@@ -5,9 +5,12 @@ import (
 	"context"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/kube/crdsync"
 )
@@ -34,9 +37,16 @@ func (s *Syncer) queueStatuses(planned []statusUpdate) {
 func (s *Syncer) writeStatus(ctx context.Context, u statusUpdate) error {
 	i, _ := s.watcher.informerOf(u.kind)
 	err := crdsync.WriteStatus(ctx, s.API.Resource(i.resource), fieldManager, u.object, u.status)
-	s.metrics.statuses.WithLabelValues(string(u.kind.name), crdsync.Result(err)).Inc()
-	if err == nil {
-		s.recordEvent(ctx, u)
+	s.metrics.countStatus(u.kind, err)
+	if err == nil && u.event != (event{}) {
+		on := &corev1.ObjectReference{
+			APIVersion: u.object.GetAPIVersion(),
+			Kind:       u.object.GetKind(),
+			Namespace:  u.object.GetNamespace(),
+			Name:       u.object.GetName(),
+			UID:        u.object.GetUID(),
+		}
+		s.RecordEvent(on, u.event.Warning, u.event.Reason, brief.Clip(u.event.Message, maxEvent, "..."))
 	}
 	return err
 }

@@ -100,7 +100,7 @@ func (s *Syncer) reconcileRollouts(ctx context.Context) (updates []statusUpdate)
 		}
 		next.Conditions, _ = mergeConditions(old.Conditions, rolloutConditions(next), generation, start)
 		if !equality.Semantic.DeepEqual(next, old) {
-			updates = append(updates, statusUpdate{s.rollouts.kind, object, &next})
+			updates = append(updates, statusUpdate{s.rollouts.kind, object, &next, rolloutEvent(old, next)})
 		}
 	}
 	s.rollouts.attempts = attempts
@@ -166,7 +166,7 @@ func (s *Syncer) replaceRollout(ctx context.Context, object *unstructured.Unstru
 	plan, err := s.Rollouts.Start(ctx, document, since, strategy)
 	if err == nil && plan.Unneeded == "" {
 		s.rollouts.limit.Take(namespace, time.Now())
-		s.metrics.records.WithLabelValues(string(s.rollouts.kind.name), crdsync.Result(nil)).Inc()
+		s.metrics.countWrite(s.rollouts.kind, nil)
 		s.Log.Info("started the rollout of a Rollout object", "object", document, "rollout", plan.Rollout.ID)
 	}
 	return plan, err

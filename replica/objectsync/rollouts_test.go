@@ -2,37 +2,16 @@ package objectsync
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	clienttesting "k8s.io/client-go/testing"
-
 	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/replica/v1alpha1"
-	"github.com/federator/federator/test/support/must"
 )
 
 func (h *harness) rolloutStatus() v1alpha1.RolloutStatus {
 	return readStatus[v1alpha1.RolloutStatus](h.get("Rollout", "shop/r"))
-}
-
-// kubernetesEvents returns a line for each Event of the Rollout.
-func (h *harness) kubernetesEvents() (lines string) {
-	for _, action := range h.Actions() {
-		if create, ok := action.(clienttesting.CreateAction); ok && action.Matches("create", "events") {
-			var event corev1.Event
-			must.OK(h, runtime.DefaultUnstructuredConverter.FromUnstructured(create.GetObject().(*unstructured.Unstructured).Object, &event))
-			if on := event.InvolvedObject; on.Kind == "Rollout" && on.Name == "r" && on.UID != "" {
-				lines += fmt.Sprintf("%s %s: %s\n", event.Type, event.Reason, event.Message)
-			}
-		}
-	}
-	return lines
 }
 
 func TestEachGenerationOfARolloutStartsOnce(t *testing.T) {
@@ -69,7 +48,7 @@ func TestEachGenerationOfARolloutStartsOnce(t *testing.T) {
 		if h.statusWrites != writes {
 			h.Error("the final status was written again")
 		}
-		events := h.kubernetesEvents()
+		events := strings.Join(h.takeKubernetesEvents("Rollout", "shop/r"), "\n") + "\n"
 		for _, want := range []string{"Warning Waiting: no leader", "is at step 1 (10 %)", "Warning Invalid: steps:", "Normal Finished: shop/v1 answers"} {
 			if n := strings.Count(events, want); n != 1 {
 				h.Errorf("expected one Event with %q, found\n%s", want, events)

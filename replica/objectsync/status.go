@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 // ControllerName marks federator's entries in the status of a route.
@@ -31,6 +32,11 @@ const (
 	// conditionWarning is present if an access policy does not do all that it seems to.
 	conditionWarning = "federator.dev/Warning"
 )
+
+// optionalConditions are removed from a status when they no longer apply.
+var optionalConditions = []string{
+	conditionResolvedRefs, conditionSupported, conditionShadowed, conditionWarning, v1alpha1.PolicyConflict, v1alpha1.PolicyRefused,
+}
 
 // The reasons besides those of package traffic.
 const (
@@ -58,6 +64,8 @@ type statusUpdate struct {
 	kind   *kind
 	object *unstructured.Unstructured
 	status any
+	// event, unless it is zero, is recorded once the status is written.
+	event event
 }
 
 // parentStatus is an entry of a route's status.
@@ -80,18 +88,27 @@ func readStatus[T any](object *unstructured.Unstructured) (s T) {
 	return s
 }
 
-// statusOf returns the new status of an item, or nil if it must stay as it is. While a write is
-// pending, the status describes the previous generation: Flagger waits until that changes.
-func (in *input) statusOf(d decision, pending bool) map[string]any {
-	p := d.problem
+// obstacle returns why an item is not stored as it was written, or nil. It returns false if the status must stay as it is. While a
+// write is pending, the status describes the previous generation: Flagger waits until that changes.
+func (in *input) obstacle(d decision, pending bool) (p *problem, ok bool) {
+	p = d.problem
 	if pending {
 		p = &problem{reasonPending, in.delayed(d.key)}
 	}
 	if in.verdicts == nil || d.kind.name == traffic.ReferenceGrant || p != nil && p.message == "" {
-		return nil
+		return nil, false
 	}
 	if p != nil && in.stored[d.key].exists() {
 		p = &problem{p.reason, "the previous version stays in effect: " + p.message}
+	}
+	return p, true
+}
+
+// statusOf returns the new status of an item, or nil if it must stay as it is.
+func (in *input) statusOf(d decision, pending bool) map[string]any {
+	p, ok := in.obstacle(d, pending)
+	if !ok {
+		return nil
 	}
 	if d.kind.isRoute() {
 		return in.routeStatus(d, p)
@@ -247,7 +264,7 @@ func ownConditions(warnings, shadowed []string) []metav1.Condition {
 	return conditions
 }
 
-func condition(name string, holds bool, reason traffic.Reason, message string) metav1.Condition {
+func condition[R ~string](name string, holds bool, reason R, message string) metav1.Condition {
 	c := metav1.Condition{Type: name, Status: metav1.ConditionFalse, Reason: string(reason), Message: brief.Clip(message, maxMessage, "...")}
 	if holds {
 		c.Status = metav1.ConditionTrue
@@ -263,7 +280,7 @@ func mergeConditions(have, want []metav1.Condition, generation int64, now time.T
 		c.ObservedGeneration, c.LastTransitionTime = generation, metav1.NewTime(now)
 		changed = meta.SetStatusCondition(&merged, c) || changed
 	}
-	for _, name := range []string{conditionResolvedRefs, conditionSupported, conditionShadowed, conditionWarning} {
+	for _, name := range optionalConditions {
 		if meta.FindStatusCondition(want, name) == nil {
 			changed = meta.RemoveStatusCondition(&merged, name) || changed
 		}

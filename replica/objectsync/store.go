@@ -153,7 +153,7 @@ func (s *Syncer) put(ctx context.Context, w write) (bool, error) {
 		seen = w.old.Version
 	}
 	err := s.Federation.PutObject(ctx, w.key, w.spec, seen)
-	s.metrics.records.WithLabelValues(string(w.kind.name), crdsync.Result(err)).Inc()
+	s.metrics.countWrite(w.kind, err)
 	return err == nil, err
 }
 

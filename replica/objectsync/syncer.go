@@ -2,7 +2,6 @@ package objectsync
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/tools/cache"
 
@@ -61,6 +61,7 @@ type Config struct {
 	Catalog                      *catalog.Catalog
 	Federation                   Federation
 	Rollouts                     Rollouts
+	Drills                       Drills
 	// Local gets the objects for the cluster's sidecars. It is nil unless they or ingress are enabled.
 	Local Local
 	// External gets the cluster's ExternalServices. It may be nil.
@@ -69,8 +70,10 @@ type Config struct {
 	WithoutSidecars bool
 	// Leading reports whether this replica is the cluster's writer.
 	Leading func() bool
-	Log     *slog.Logger
-	Metrics prometheus.Registerer
+	// RecordEvent records a Kubernetes Event. It must not block.
+	RecordEvent func(on *corev1.ObjectReference, warning bool, reason, message string)
+	Log         *slog.Logger
+	Metrics     prometheus.Registerer
 }
 
 // Syncer reconciles the cluster's objects with the federation.
@@ -79,12 +82,13 @@ type Syncer struct {
 	kinds    []*kind
 	watcher  *watcher
 	statuses *crdsync.PlannedStatuses
-	metrics  metrics
+	metrics  *metrics
 	wake     chan struct{}
 
 	// Only the goroutine of Run uses the other fields.
 	state    storeState
 	rollouts rolloutState
+	drills   drillState
 	items    map[*unstructured.Unstructured]*item
 	stored   map[catalog.ObjectKey]*stored
 	concern  map[string]bool // the namespaces whose services affect a status or a write
@@ -93,7 +97,14 @@ type Syncer struct {
 
 // New returns a Syncer. It does not contact the API server.
 func New(c Config) (*Syncer, error) {
-	s := &Syncer{Config: c, kinds: storedKinds(), wake: make(chan struct{}, 1), state: newStoreState(), rollouts: newRolloutState(), metrics: newMetrics()}
+	metrics, err := newMetrics(c.Metrics)
+	if err != nil {
+		return nil, err
+	}
+	s := &Syncer{
+		Config: c, kinds: storedKinds(), metrics: metrics, wake: make(chan struct{}, 1),
+		state: newStoreState(), rollouts: newRolloutState(), drills: newDrillState(),
+	}
 	statusLimit := writelimit.New(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst)
 	s.statuses = crdsync.NewPlannedStatuses(statusLimit, c.Log, c.Leading)
 	routesWanted := c.Services.AnyOptedIn
@@ -101,10 +112,10 @@ func New(c Config) (*Syncer, error) {
 		s.kinds, routesWanted = localKinds(s.kinds, !c.WithoutSidecars), func() bool { return true }
 	}
 	s.watcher = &watcher{
-		api: c.API, kinds: append(slices.Clone(s.kinds), s.rollouts.kind), log: c.Log, changed: s.wakeUp, routesWanted: routesWanted,
+		api: c.API, kinds: append(slices.Clone(s.kinds), s.rollouts.kind, s.drills.kind), log: c.Log, changed: s.wakeUp, routesWanted: routesWanted,
 		informers: map[*kind]informer{}, missingSince: map[*kind]time.Time{},
 	}
-	return s, errors.Join(c.Metrics.Register(s.metrics.records), c.Metrics.Register(s.metrics.statuses))
+	return s, nil
 }
 
 // ExportHandler returns a handler for the informer of ServiceExports.
@@ -136,11 +147,15 @@ func (s *Syncer) reconcile(ctx context.Context) time.Duration {
 	if !s.Leading() {
 		s.queueStatuses(nil)
 		s.state.delays = nil
+		s.drills.forget(nil)
+		s.metrics.resolutionPolicies.Store(new(map[string]int))
 		return planning
 	}
 	s.state.forget(s.stored)
+	s.metrics.resolutionPolicies.Store(&p.resolutionPolicies)
+	drills := s.reconcileDrills(ctx) // first, so that no backlog of writes delays the end of a drill
 	s.store(ctx, p.writes)
-	s.queueStatuses(append(p.statuses, s.reconcileRollouts(ctx)...))
+	s.queueStatuses(slices.Concat(p.statuses, drills, s.reconcileRollouts(ctx)))
 	return planning
 }
 
@@ -148,7 +163,7 @@ func (s *Syncer) reconcile(ctx context.Context) time.Duration {
 func (s *Syncer) collect() *input {
 	s.readStored() // before the verdicts, so that those are not about an earlier version
 	in := &input{
-		region: s.Region, kinds: s.kinds, stored: s.stored, delayed: s.state.delayed, now: s.Catalog.Now(),
+		region: s.Region, cluster: s.Cluster, kinds: s.kinds, stored: s.stored, delayed: s.state.delayed, now: s.Catalog.Now(),
 		unpublished: func(name catalog.ServiceName) bool {
 			return s.Catalog.Set(s.Region, catalog.SetKey{Cluster: s.Cluster, Service: name}) == nil && s.Services.Publishable(name)
 		},
@@ -176,7 +191,7 @@ func (s *Syncer) collect() *input {
 func (s *Syncer) readStored() {
 	kinds := map[catalog.ObjectKind]*kind{}
 	for _, k := range s.kinds {
-		kinds[k.Kubernetes.CopiedAs] = k
+		kinds[k.copiedAs] = k
 	}
 	next := map[catalog.ObjectKey]*stored{}
 	prefix := s.Cluster + "/"
@@ -240,6 +255,7 @@ func (s *Syncer) readVerdicts(in *input) {
 	for _, v := range append(s.Catalog.AccessStatuses(s.TrustDomain), egress.DefaultStatuses(cond.Defaults, cond.Regions(), cond.ClusterRegion)...) {
 		in.accessVerdicts[v.Origin] = v
 	}
+	s.readStandings(in)
 	s.readGatewayVerdicts(in, cond)
 	s.readEvacuationVerdicts(in, cond)
 	if s.Local != nil {
@@ -258,17 +274,4 @@ func (s *Syncer) prepareMTLS(key catalog.ObjectKey, service catalog.ServiceName,
 		before = storedMTLS(old.Spec).Spec
 	}
 	return s.Catalog.PrepareMTLS(service, spec, before, s.TrustDomain)
-}
-
-type metrics struct{ records, statuses *prometheus.CounterVec }
-
-func newMetrics() metrics {
-	counter := func(name, help string) *prometheus.CounterVec {
-		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"kind", "result"})
-	}
-	return metrics{
-		records: counter("federator_kube_object_writes_total",
-			"Writes of the cluster's routes, grants, policies and rollouts to the federation: ok or failed (will be retried)."),
-		statuses: counter("federator_kube_object_statuses_total", "Updates of the status of routes, policies and rollouts in the API server, by kind and result."),
-	}
 }

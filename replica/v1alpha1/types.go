@@ -1,7 +1,3 @@
-// Package v1alpha1 declares the custom resources whose specs are the types that "federator apply"
-// reads, so that the same YAML works with both. make generate derives their CRDs from it.
-//
-// +groupName=federator.dev
 package v1alpha1
 
 import (

@@ -21,7 +21,7 @@ const (
 	serving = " dns kube/imports locality/follow xds/... replica/xdsserver bootstrap "
 	// writing decides what the catalog holds.
 	writing = ` federation/state federation/gossip/... federation/consensus federation/publisher source source/file source/probe
-		kube/exports replica/intents peering/replication `
+		kube/exports peering/replication `
 )
 
 // rule forbids the packages of from to import those of to. Tests are not bound by it.

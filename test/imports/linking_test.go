@@ -14,7 +14,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/service deploy docs
 		ingress/kubefeed ingress/provisioner install install/keeping install/probe kube kube/attest kube/crdsync kube/exports
 		kube/imports kube/laptop kube/pod kube/podrecovery kube/podsigner kube/podzones mesh/cni mesh/localsource mesh/podpatch
-		replica replica/admission replica/inpod replica/intents replica/kubecluster replica/kubesync replica/objectsync
+		replica replica/admission replica/inpod replica/kubecluster replica/kubesync replica/objectsync
 		signals/health
 	`},
 	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `

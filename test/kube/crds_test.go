@@ -22,7 +22,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/must"
 )
@@ -158,16 +158,16 @@ func TestWhatTheAPIServerSaysOfWhatUsersWrite(t *testing.T) {
 	t.Run("of the examples in the manual", func(t *testing.T) { checkManualExamples(t, west) })
 	t.Run("to kubectl get", func(t *testing.T) { checkKubectlColumns(t, west) })
 	t.Run("of a change", func(t *testing.T) {
-		policies := west.Clients.Federator.FederatorV1alpha1().ResolutionPolicies("shop")
+		policies := west.ResolutionPolicies("shop")
 		p := &v1alpha1.ResolutionPolicy{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Spec: v1alpha1.ResolutionPolicySpec{Service: "checkout"}}
 		have, err := policies.Create(ctx, p, metav1.CreateOptions{})
 		must.OK(t, err)
-		moved := have.DeepCopy()
+		moved := new(*have)
 		moved.Spec.Service = "cart"
 		if _, err := policies.Update(ctx, moved, metav1.UpdateOptions{}); err == nil || !strings.Contains(err.Error(), "a policy stays with its service: delete it and create another") {
 			t.Errorf("another service: found %v", err)
 		}
-		changed := have.DeepCopy()
+		changed := new(*have)
 		changed.Spec.RegionOrder = v1alpha1.Labels{"us-west"}
 		changed.Status.Conditions = []metav1.Condition{{Type: "Ready", Status: "True", Reason: "Forged", LastTransitionTime: metav1.Now()}}
 		changed, err = policies.Update(ctx, changed, metav1.UpdateOptions{})
@@ -220,7 +220,7 @@ func checkDrillValidation(t *testing.T, c *controlplane.Cluster) {
 			expectRejection(t, try(t.Context(), c, v1alpha1.ResourceDrills, head+one.spec), one.says)
 		})
 	}
-	drills := c.Clients.Federator.FederatorV1alpha1().Drills("shop")
+	drills := c.Drills("shop")
 	have, err := drills.Create(t.Context(), &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "d"}, Spec: v1alpha1.DrillSpec{
 		Service: "checkout", Scope: v1alpha1.DrillScope{Region: "us-west"}, Shape: v1alpha1.DrillShape{Hold: "5m"},
 	}}, metav1.CreateOptions{})
@@ -228,11 +228,11 @@ func checkDrillValidation(t *testing.T, c *controlplane.Cluster) {
 	if have.Spec.Shape.Ramp != "0s" || have.Spec.Shape.Return != "0s" {
 		t.Errorf("expected the defaults to be written out, found %+v", have.Spec.Shape)
 	}
-	changed := have.DeepCopy()
+	changed := new(*have)
 	changed.Spec.Shape.Hold = "6m"
 	_, err = drills.Update(t.Context(), changed, metav1.UpdateOptions{})
 	expectRejection(t, err, "spec: Invalid value: a drill is what it was created as: delete it, which ends it, and create another")
-	labelled := have.DeepCopy()
+	labelled := new(*have)
 	labelled.Labels = map[string]string{"team": "shop"}
 	labelled, err = drills.Update(t.Context(), labelled, metav1.UpdateOptions{})
 	must.OK(t, err)

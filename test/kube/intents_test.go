@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -24,14 +24,13 @@ func (s *testbed) intents() {
 	for _, c := range s.world.Clusters {
 		must.OK(s, installOwn(context.Background(), c))
 	}
-	own := west.Clients.Federator.FederatorV1alpha1()
-	_, err := own.ResolutionPolicies(shop).Create(context.Background(), &v1alpha1.ResolutionPolicy{
+	_, err := west.ResolutionPolicies(shop).Create(context.Background(), &v1alpha1.ResolutionPolicy{
 		ObjectMeta: metav1.ObjectMeta{Name: "nearest"}, Spec: v1alpha1.ResolutionPolicySpec{Service: "checkout", RegionOrder: v1alpha1.Labels{"eu-central", "us-west"}},
 	}, metav1.CreateOptions{})
 	must.OK(s, err)
 	// A cluster that did without the kinds for a while is asked for them once a minute.
 	s.Until(150*time.Second, "the policy to be in force", func() error {
-		p, err := own.ResolutionPolicies(shop).Get(context.Background(), "nearest", metav1.GetOptions{})
+		p, err := west.ResolutionPolicies(shop).Get(context.Background(), "nearest", metav1.GetOptions{})
 		if err == nil && (len(p.Status.Conditions) == 0 || p.Status.Conditions[0].Reason != v1alpha1.ReasonInForce) {
 			err = fmt.Errorf("found %+v", p.Status)
 		}
@@ -44,20 +43,20 @@ func (s *testbed) intents() {
 		}
 		return nil
 	})
-	_, err = own.Drills(shop).Create(context.Background(), &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "nowhere"}, Spec: v1alpha1.DrillSpec{
+	_, err = west.Drills(shop).Create(context.Background(), &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "nowhere"}, Spec: v1alpha1.DrillSpec{
 		Service: "checkout", Scope: v1alpha1.DrillScope{Region: "mars"}, Shape: v1alpha1.DrillShape{Hold: "1m"},
 	}}, metav1.CreateOptions{})
 	must.OK(s, err)
 	// As for policies, if the last question fell between the two kinds.
 	s.Until(150*time.Second, "the drill to say that it cannot begin", func() error {
-		d, err := own.Drills(shop).Get(context.Background(), "nowhere", metav1.GetOptions{})
+		d, err := west.Drills(shop).Get(context.Background(), "nowhere", metav1.GetOptions{})
 		if err == nil && (d.Status.Phase != v1alpha1.PhaseOver || !strings.Contains(d.Status.Detail, "there is no region mars")) {
 			err = fmt.Errorf("found %+v", d.Status)
 		}
 		return err
 	})
 	s.told("us-west", shop, "ResolutionPolicy InForce", "Drill Unsafe")
-	must.OK(s, own.ResolutionPolicies(shop).Delete(context.Background(), "nearest", metav1.DeleteOptions{}))
+	must.OK(s, west.ResolutionPolicies(shop).Delete(context.Background(), "nearest", metav1.DeleteOptions{}))
 	s.Until(soon, "the policy to be gone from the other region", func() error {
 		if out := eu.CLI("get", "policies").OK(s).Out; strings.Contains(out, "shop/checkout") {
 			return fmt.Errorf("found %s", out)

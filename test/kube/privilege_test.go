@@ -16,7 +16,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
@@ -196,12 +196,11 @@ func (g *grants) needToWrite(c *controlplane.Cluster) {
 	_, err = imports.UpdateStatus(ctx, status, o)
 	must.OK(g, err)
 	must.OK(g, g.exports("us-west").Delete(ctx, "import-delete", metav1.DeleteOptions{}))
-	own := c.Clients.Federator.FederatorV1alpha1()
-	_, err = own.ResolutionPolicies(shop).Create(ctx, &v1alpha1.ResolutionPolicy{
+	_, err = c.ResolutionPolicies(shop).Create(ctx, &v1alpha1.ResolutionPolicy{
 		ObjectMeta: metav1.ObjectMeta{Name: "nearest"}, Spec: v1alpha1.ResolutionPolicySpec{Service: "fresh", RegionOrder: v1alpha1.Labels{"us-west"}},
 	}, metav1.CreateOptions{})
 	must.OK(g, err)
-	_, err = own.Drills(shop).Create(ctx, &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "nowhere"}, Spec: v1alpha1.DrillSpec{
+	_, err = c.Drills(shop).Create(ctx, &v1alpha1.Drill{ObjectMeta: metav1.ObjectMeta{Name: "nowhere"}, Spec: v1alpha1.DrillSpec{
 		Service: "fresh", Scope: v1alpha1.DrillScope{Region: "mars"}, Shape: v1alpha1.DrillShape{Hold: "1m"},
 	}}, metav1.CreateOptions{})
 	must.OK(g, err)

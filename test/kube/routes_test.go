@@ -20,7 +20,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
 )

@@ -4,7 +4,7 @@
 # multicluster.x-k8s.io is the Multi-Cluster Services API, v0.5.2 of
 # sigs.k8s.io/mcs-api (config/crd), unchanged; leave it out where another
 # implementation has installed it. federator.dev is federator's own, made by make
-# generate of the types in kube/api and replica/v1alpha1.
+# generate of the types in replica/v1alpha1.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,4 @@
-package intents
+package objectsync
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 const (
@@ -30,8 +30,8 @@ const (
 	maxOutcome = 32 // bytes of status.outcome
 )
 
-// Drills is the state from which [Drills.Plan] decides which drills a [Registrar] starts and stops, and what their statuses say.
-type Drills struct {
+// drillInput is the state from which [drillInput.Plan] decides which drills a [Syncer] starts and stops, and what their statuses say.
+type drillInput struct {
 	// Cluster and Region identify the local cluster.
 	Cluster, Region string
 	// Objects are the Drills in the API server. Whole is true if the list is complete.
@@ -69,53 +69,55 @@ type Refusal struct {
 // Error implements error.
 func (r *Refusal) Error() string { return r.Message }
 
-// DrillPlan lists the actions for the Drills.
-type DrillPlan struct {
+// drillPlan lists the actions for the Drills.
+type drillPlan struct {
 	// Starts are the drills to start, oldest first. Their status is already Starting. Stops are
 	// the drills to stop.
-	Starts []DrillStart
-	Stops  []DrillStop
-	// Statuses are the objects whose status must be updated. Notices are the Events to record
+	Starts []drillStart
+	Stops  []drillStop
+	// Statuses are the objects whose status must be updated. Events are the Events to record
 	// with those updates.
 	Statuses []*v1alpha1.Drill
-	Notices  map[types.UID]Notice
-	// Missing is the value of [Drills.Missing] for the next plan.
+	Events   map[types.UID]event
+	// Missing is the value of [drillInput.Missing] for the next plan.
 	Missing map[types.UID]time.Time
 }
 
-// DrillStart is a drill to begin.
-type DrillStart struct {
+// drillStart is a drill to begin.
+type drillStart struct {
 	UID   types.UID
 	Drill catalog.Drill
 }
 
-// DrillStop is a drill to end, and why.
-type DrillStop struct{ ID, Reason string }
+// drillStop is a drill to end, and why.
+type drillStop struct{ ID, Reason string }
 
-// DrillID returns the federation's ID for a Drill object. It is the same on every replica, so
+// drillID returns the federation's ID for a Drill object. It is the same on every replica, so
 // that the drill starts only once.
-func DrillID(uid types.UID) string { return "kube-" + string(uid) }
+func drillID(uid types.UID) string { return "kube-" + string(uid) }
 
 // Plan returns the actions for the current state.
-func (in *Drills) Plan() DrillPlan {
-	plan := DrillPlan{Missing: map[types.UID]time.Time{}, Notices: map[types.UID]Notice{}}
+func (in *drillInput) Plan() drillPlan {
+	plan := drillPlan{Missing: map[types.UID]time.Time{}, Events: map[types.UID]event{}}
 	known := map[string]*catalog.DrillView{} // the drills that this cluster has started, by ID
 	for i := range in.Known {
 		if view := &in.Known[i]; strings.HasPrefix(view.Actor, catalog.FromKubernetes+in.Cluster+"/") {
 			known[view.ID] = view
 		}
 	}
-	oldestFirst := func(a, b *v1alpha1.Drill) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }
+	oldestFirst := func(a, b *v1alpha1.Drill) int {
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+	}
 	for _, o := range slices.SortedStableFunc(slices.Values(in.Objects), oldestFirst) {
 		if o.DeletionTimestamp != nil {
 			continue
 		}
-		view := known[DrillID(o.UID)]
-		delete(known, DrillID(o.UID))
+		view := known[drillID(o.UID)]
+		delete(known, drillID(o.UID))
 		if meta.IsStatusConditionTrue(o.Status.Conditions, v1alpha1.DrillComplete) { // the status is final
 			continue
 		}
-		next := o.DeepCopy()
+		next := new(*o) // the plan replaces fields of the status, and changes nothing that they point to
 		if view != nil {
 			in.copyStatus(next, view)
 			in.stopIfRefused(view, &plan)
@@ -124,17 +126,17 @@ func (in *Drills) Plan() DrillPlan {
 		}
 		if !equality.Semantic.DeepEqual(next.Status, o.Status) {
 			plan.Statuses = append(plan.Statuses, next)
-			if n, ok := drillNotice(o, next); ok {
-				plan.Notices[o.UID] = n
+			if n, ok := drillEvent(o, next); ok {
+				plan.Events[o.UID] = n
 			}
 		}
 	}
 	for id, view := range known { // the drills that have no Drill object
 		if in.Whole && canBeStopped(view) {
-			plan.Stops = append(plan.Stops, DrillStop{id, "the Drill " + strings.TrimPrefix(view.Actor, catalog.FromKubernetes) + " was deleted"})
+			plan.Stops = append(plan.Stops, drillStop{id, "the Drill " + strings.TrimPrefix(view.Actor, catalog.FromKubernetes) + " was deleted"})
 		}
 	}
-	slices.SortFunc(plan.Stops, func(a, b DrillStop) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(plan.Stops, func(a, b drillStop) int { return strings.Compare(a.ID, b.ID) })
 	return plan
 }
 
@@ -144,17 +146,14 @@ func canBeStopped(view *catalog.DrillView) bool {
 }
 
 // toCatalogDrill converts a Drill object to the federation's type.
-func (in *Drills) toCatalogDrill(o *v1alpha1.Drill) (catalog.Drill, error) {
+func (in *drillInput) toCatalogDrill(o *v1alpha1.Drill) (catalog.Drill, error) {
 	d := catalog.Drill{
-		ID: DrillID(o.UID), Kind: catalog.DrillEvacuate, Region: in.Region, Reason: o.Spec.Reason,
+		ID: drillID(o.UID), Kind: catalog.DrillEvacuate, Region: in.Region, Reason: o.Spec.Reason,
 		Actor: catalog.FromKubernetes + in.Cluster + "/" + o.Namespace + "/" + o.Name, State: catalog.DrillPending,
 		Scope: catalog.Scope{
 			Region: string(o.Spec.Scope.Region), Zone: string(o.Spec.Scope.Zone), Cluster: o.Spec.Scope.Cluster,
 			Service: catalog.ServiceName{Namespace: o.Namespace, Name: string(o.Spec.Service)},
 		},
-	}
-	if err := checkReadable(o.Spec.Unreadable); err != nil {
-		return d, err
 	}
 	for _, part := range []struct {
 		field string
@@ -184,7 +183,7 @@ func (in *Drills) toCatalogDrill(o *v1alpha1.Drill) (catalog.Drill, error) {
 
 // planStart handles a Drill that the federation does not know. The status is set to Starting before
 // the drill starts, so that a replica that takes over continues the start or finds the running drill.
-func (in *Drills) planStart(o *v1alpha1.Drill, plan *DrillPlan) {
+func (in *drillInput) planStart(o *v1alpha1.Drill, plan *drillPlan) {
 	d, err := in.toCatalogDrill(o)
 	rules := in.Refuses(d.Scope.Service)
 	late := in.Now.Sub(o.CreationTimestamp.Time) > startWithin
@@ -207,25 +206,25 @@ func (in *Drills) planStart(o *v1alpha1.Drill, plan *DrillPlan) {
 			startWithin, cmp.Or(in.Stuck[o.UID], "no replica was available to start it")))
 	default:
 		if phase == v1alpha1.PhaseStarting {
-			plan.Starts = append(plan.Starts, DrillStart{o.UID, d})
+			plan.Starts = append(plan.Starts, drillStart{o.UID, d})
 		}
 		o.Status.ID, o.Status.Phase = d.ID, v1alpha1.PhaseStarting
 		o.Status.Detail = brief.Clip(in.Stuck[o.UID], maxMessage, "...")
-		in.setConditions(o, falseCondition(v1alpha1.DrillStarted, string(v1alpha1.PhaseStarting),
+		in.setConditions(o, condition(v1alpha1.DrillStarted, false, string(v1alpha1.PhaseStarting),
 			"the drill is being submitted to the federation"))
 	}
 }
 
 // markNotStarted sets the final status of a drill that cannot start.
-func (in *Drills) markNotStarted(o *v1alpha1.Drill, outcome catalog.DrillOutcome, reason, message string) {
+func (in *drillInput) markNotStarted(o *v1alpha1.Drill, outcome catalog.DrillOutcome, reason, message string) {
 	o.Status.Phase = v1alpha1.PhaseOver
 	o.Status.Outcome, o.Status.Detail = string(outcome), brief.Clip(message, maxMessage, "...")
-	in.setConditions(o, falseCondition(v1alpha1.DrillStarted, reason, message),
-		trueCondition(v1alpha1.DrillComplete, string(v1alpha1.PhaseOver), "the drill did not start"))
+	in.setConditions(o, condition(v1alpha1.DrillStarted, false, reason, message),
+		condition(v1alpha1.DrillComplete, true, string(v1alpha1.PhaseOver), "the drill did not start"))
 }
 
 // markMissing handles a started drill that the federation no longer knows.
-func (in *Drills) markMissing(o *v1alpha1.Drill, plan *DrillPlan) {
+func (in *drillInput) markMissing(o *v1alpha1.Drill, plan *drillPlan) {
 	since, ok := in.Missing[o.UID]
 	if !ok {
 		since = in.Now
@@ -238,13 +237,11 @@ func (in *Drills) markMissing(o *v1alpha1.Drill, plan *DrillPlan) {
 		o.Status.Outcome, o.Status.Detail = "unknown", "the record of the drill was deleted: only a region's newest drills are kept"
 	}
 	o.Status.Phase = v1alpha1.PhaseOver
-	gone := trueCondition(v1alpha1.DrillComplete, v1alpha1.ReasonGone, "the federation no longer has a record of the drill")
-	kept := slices.DeleteFunc(slices.Clone(o.Status.Conditions), func(c metav1.Condition) bool { return c.Type != v1alpha1.DrillStarted })
-	in.setConditions(o, append(kept, gone)...)
+	in.setConditions(o, condition(v1alpha1.DrillComplete, true, v1alpha1.ReasonGone, "the federation no longer has a record of the drill"))
 }
 
 // copyStatus copies the federation's view of a drill to the object's status.
-func (in *Drills) copyStatus(o *v1alpha1.Drill, view *catalog.DrillView) {
+func (in *drillInput) copyStatus(o *v1alpha1.Drill, view *catalog.DrillView) {
 	report := in.Report(view)
 	status := &o.Status
 	status.ID, status.Phase = view.ID, phaseOf(view)
@@ -256,25 +253,25 @@ func (in *Drills) copyStatus(o *v1alpha1.Drill, view *catalog.DrillView) {
 	if view.Recorded != catalog.DrillEnded { // the region has not recorded the outcome yet
 		status.Outcome, status.Detail, status.Ended = "", "", nil
 	}
-	started := trueCondition(v1alpha1.DrillStarted, string(status.Phase), "the regions have approved the drill")
+	started := condition(v1alpha1.DrillStarted, true, string(status.Phase), "the regions have approved the drill")
 	if view.Begun.IsZero() {
-		started = falseCondition(v1alpha1.DrillStarted, string(status.Phase),
+		started = condition(v1alpha1.DrillStarted, false, string(status.Phase),
 			cmp.Or(report.Detail, "waiting for the regions to approve the drill"))
 	}
-	complete := falseCondition(v1alpha1.DrillComplete, string(status.Phase), "the drill has not ended")
+	complete := condition(v1alpha1.DrillComplete, false, string(status.Phase), "the drill has not ended")
 	if status.Phase == v1alpha1.PhaseOver {
-		complete = falseCondition(v1alpha1.DrillComplete, v1alpha1.ReasonCollecting, "the drill has ended; collecting results from the regions")
+		complete = condition(v1alpha1.DrillComplete, false, v1alpha1.ReasonCollecting, "the drill has ended; collecting results from the regions")
 		if view.Recorded == catalog.DrillEnded && in.reportComplete(view, &report) {
-			complete = trueCondition(v1alpha1.DrillComplete, string(v1alpha1.PhaseOver), "the drill has ended: "+report.Outcome)
+			complete = condition(v1alpha1.DrillComplete, true, string(v1alpha1.PhaseOver), "the drill has ended: "+report.Outcome)
 		}
 	}
 	in.setConditions(o, started, complete)
 }
 
 // stopIfRefused stops a drill of a service that the cluster may no longer export.
-func (in *Drills) stopIfRefused(view *catalog.DrillView, plan *DrillPlan) {
+func (in *drillInput) stopIfRefused(view *catalog.DrillView, plan *drillPlan) {
 	if rules := in.Refuses(view.Scope.Service); len(rules) > 0 && canBeStopped(view) {
-		plan.Stops = append(plan.Stops, DrillStop{view.ID, fmt.Sprintf(
+		plan.Stops = append(plan.Stops, drillStop{view.ID, fmt.Sprintf(
 			"no export rule lets cluster %s export %s any more; rules that match the service: %s",
 			in.Cluster, view.Scope.Service, strings.Join(rules, ", "))})
 	}
@@ -282,13 +279,12 @@ func (in *Drills) stopIfRefused(view *catalog.DrillView, plan *DrillPlan) {
 
 // reportComplete reports whether no more results are expected for a drill that has ended.
 // A drill that never began has none. Any verdict but "passed" may still change when a region reports late.
-func (in *Drills) reportComplete(view *catalog.DrillView, report *DrillReport) bool {
+func (in *drillInput) reportComplete(view *catalog.DrillView, report *DrillReport) bool {
 	return view.Begun.IsZero() || report.Verdict == "passed" || in.Now.Sub(view.Ended) > collectFor
 }
 
-func (in *Drills) setConditions(o *v1alpha1.Drill, conditions ...metav1.Condition) {
-	ownTypes := []string{v1alpha1.DrillStarted, v1alpha1.DrillComplete}
-	setConditions(&o.Status.Conditions, conditions, ownTypes, o.Generation, metav1.NewTime(in.Now.Truncate(time.Second)))
+func (in *drillInput) setConditions(o *v1alpha1.Drill, conditions ...metav1.Condition) {
+	o.Status.Conditions, _ = mergeConditions(o.Status.Conditions, conditions, o.Generation, in.Now.Truncate(time.Second))
 }
 
 func phaseOf(view *catalog.DrillView) v1alpha1.DrillPhase {

@@ -1,4 +1,4 @@
-package intents
+package objectsync
 
 import (
 	"errors"
@@ -6,17 +6,16 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/kube/api/v1alpha1"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
-// translate converts a ResolutionPolicy to the federation's type and validates it. The API
+// translateResolutionPolicy converts a ResolutionPolicy to the federation's type and validates it. The API
 // server has already applied the CRD's rules.
-func translate(p *v1alpha1.ResolutionPolicy) (catalog.ClusterPolicy, error) {
-	spec := &p.Spec
+func translateResolutionPolicy(namespace string, created time.Time, spec *v1alpha1.ResolutionPolicySpec) (catalog.ClusterPolicy, error) {
 	ramp, rampErr := parseDuration("ramp", spec.Ramp)
 	out := catalog.ClusterPolicy{
-		Service: string(spec.Service), CreatedAt: p.CreationTimestamp.UTC(),
+		Service: string(spec.Service), CreatedAt: created,
 		Policy: catalog.Policy{
 			RegionOrder: toStrings(spec.RegionOrder), FixedOrder: spec.FixedOrder, FailoverRegions: toStrings(spec.FailoverRegions),
 			OverprovisioningPercent: uint32(max(0, spec.OverprovisioningPercent)), Ramp: ramp,
@@ -62,7 +61,7 @@ func translate(p *v1alpha1.ResolutionPolicy) (catalog.ClusterPolicy, error) {
 		out.Policy.TestRequest = &catalog.TestRequest{Port: uint32(max(0, r.Port)), Path: r.Path, TLS: r.TLS, Contains: r.Contains}
 		out.Policy.TestRequest.Timeout, requestErr = parseDuration("testRequest.timeout", r.Timeout)
 	}
-	service := catalog.ServiceName{Namespace: p.Namespace, Name: out.Service}
+	service := catalog.ServiceName{Namespace: namespace, Name: out.Service}
 	invalid := locality.ValidatePolicy(service.String(), out.Policy)
 	return out, errors.Join(append(invalid, rampErr, spreadErr, failbackErr, outsideErr, requestErr)...)
 }

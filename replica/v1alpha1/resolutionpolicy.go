@@ -27,15 +27,6 @@ type ResolutionPolicy struct {
 	Status ResolutionPolicyStatus `json:"status,omitzero"`
 }
 
-// ResolutionPolicyList is a list of them.
-//
-// +kubebuilder:object:root=true
-type ResolutionPolicyList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []ResolutionPolicy `json:"items"`
-}
-
 // Label is a DNS label: the name of a region, a zone, a gate or a service.
 //
 // +kubebuilder:validation:MinLength=1
@@ -138,9 +129,6 @@ type ResolutionPolicySpec struct {
 	// TestRequest is a harmless HTTP GET request, which each region sends to the service during a drill.
 	// +optional
 	TestRequest *TestRequest `json:"testRequest,omitempty"`
-
-	// Unreadable names the fields of a newer CRD that the decoded object had. It is not part of the API.
-	Unreadable string `json:"-"`
 }
 
 // Capacity declares how many requests the endpoints of a service can serve.

@@ -38,15 +38,6 @@ type Drill struct {
 	Status DrillStatus `json:"status,omitzero"`
 }
 
-// DrillList is a list of them.
-//
-// +kubebuilder:object:root=true
-type DrillList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Drill `json:"items"`
-}
-
 // DrillSpec is what is drilled.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.fault) || !(has(self.objective) || has(self.scope.zone) || has(self.scope.cluster))",message="a fault applies to a whole region and has no objective; remove objective, scope.zone and scope.cluster"
@@ -75,9 +66,6 @@ type DrillSpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	Reason string `json:"reason,omitempty"`
-
-	// Unreadable names the fields of a newer CRD that the decoded object had. It is not part of the API.
-	Unreadable string `json:"-"`
 }
 
 // DrillCalls is the budget for the calls of applications during a drill.

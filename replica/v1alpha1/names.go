@@ -1,8 +1,6 @@
 package v1alpha1
 
 import (
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
@@ -26,10 +24,3 @@ const (
 
 // GroupVersion returns the group and version of the API.
 func GroupVersion() schema.GroupVersion { return schema.GroupVersion{Group: Group, Version: Version} }
-
-// AddToScheme makes the types known to a scheme.
-func AddToScheme(s *runtime.Scheme) error {
-	s.AddKnownTypes(GroupVersion(), &ResolutionPolicy{}, &ResolutionPolicyList{}, &Drill{}, &DrillList{})
-	metav1.AddToGroupVersion(s, GroupVersion())
-	return nil
-}

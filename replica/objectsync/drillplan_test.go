@@ -1,4 +1,4 @@
-package intents
+package objectsync
 
 import (
 	"slices"
@@ -11,10 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
-// testDrill returns a Drill of shop/checkout that was created at t0.
+var testTime = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
+
+// testDrill returns a Drill of shop/checkout that was created at testTime.
 func testDrill(name string) *v1alpha1.Drill {
 	return &v1alpha1.Drill{
 		ObjectMeta: metav1.ObjectMeta{
@@ -22,7 +24,7 @@ func testDrill(name string) *v1alpha1.Drill {
 			Name:              name,
 			UID:               types.UID(name + "-uid"),
 			Generation:        1,
-			CreationTimestamp: metav1.NewTime(t0),
+			CreationTimestamp: metav1.NewTime(testTime),
 		},
 		Spec: v1alpha1.DrillSpec{
 			Service: "checkout", Scope: v1alpha1.DrillScope{Region: "west"}, Shape: v1alpha1.DrillShape{Ramp: "10s", Hold: "1m", Return: "0s"},
@@ -51,7 +53,7 @@ func markEnded(v *catalog.DrillView, outcome catalog.DrillOutcome, ended time.Ti
 // drillFixture holds the Drills of cluster w1 in region west, and the federation's drills.
 type drillFixture struct {
 	*testing.T
-	in      Drills
+	in      drillInput
 	started map[string]int // the number of start requests for each drill ID
 	// These make starts fail: permanently, temporarily, or because export rules with these names refuse the service.
 	refusal       *Refusal
@@ -61,7 +63,7 @@ type drillFixture struct {
 
 func newDrillFixture(t *testing.T, objects ...*v1alpha1.Drill) *drillFixture {
 	f := &drillFixture{T: t, started: map[string]int{}}
-	f.in = Drills{Cluster: "w1", Region: "west", Objects: objects, Whole: true, Now: t0.Add(time.Second),
+	f.in = drillInput{Cluster: "w1", Region: "west", Objects: objects, Whole: true, Now: testTime.Add(time.Second),
 		Refusals: map[types.UID]*Refusal{}, Stuck: map[types.UID]string{}, Missing: map[types.UID]time.Time{},
 		Refuses: func(catalog.ServiceName) []string { return f.refusingRules },
 		Report: func(v *catalog.DrillView) DrillReport {
@@ -84,7 +86,7 @@ const (
 )
 
 // step plans once and executes the plan. With newWriter, the previous attempts are forgotten, as by a new Lease holder.
-func (f *drillFixture) step(newWriter bool) DrillPlan {
+func (f *drillFixture) step(newWriter bool) drillPlan {
 	f.Helper()
 	if newWriter {
 		f.in.Refusals = map[types.UID]*Refusal{}
@@ -131,6 +133,13 @@ func (f *drillFixture) view(id string) *catalog.DrillView {
 	return nil
 }
 
+// conditionSummary holds the fields of a condition that tests compare.
+type conditionSummary struct {
+	Type   string
+	Status metav1.ConditionStatus
+	Reason string
+}
+
 // drillSummary holds the fields of a Drill's status that tests compare.
 type drillSummary struct {
 	Phase, Outcome string
@@ -175,7 +184,7 @@ func TestDrillStartsOnceAndReportsProgress(t *testing.T) {
 	}
 
 	// The regions approve the drill.
-	markRunning(v, t0.Add(3*time.Second))
+	markRunning(v, testTime.Add(3*time.Second))
 	f.step(sameWriter)
 	f.expectStatus(drillSummary{Phase: "Hold", Conditions: []conditionSummary{
 		{Type: "Started", Status: "True", Reason: "Hold"},
@@ -186,8 +195,8 @@ func TestDrillStartsOnceAndReportsProgress(t *testing.T) {
 	}
 
 	// The drill ends. It is complete only when the time for the regions' results has passed.
-	markEnded(v, catalog.OutcomeSucceeded, t0.Add(2*time.Minute))
-	f.in.Now = t0.Add(2*time.Minute + time.Second)
+	markEnded(v, catalog.OutcomeSucceeded, testTime.Add(2*time.Minute))
+	f.in.Now = testTime.Add(2*time.Minute + time.Second)
 	f.step(sameWriter)
 	f.expectStatus(drillSummary{Phase: "Over", Outcome: "succeeded", Conditions: []conditionSummary{
 		{Type: "Started", Status: "True", Reason: "Over"},
@@ -246,7 +255,7 @@ func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 		},
 		// The Drill is first reconciled after its deadline to start.
 		"no replica was available": {
-			change: func(f *drillFixture) { f.in.Now = t0.Add(startWithin + time.Second) },
+			change: func(f *drillFixture) { f.in.Now = testTime.Add(startWithin + time.Second) },
 			want: drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
 				{Type: "Started", Status: "False", Reason: "Missed"},
 				{Type: "Complete", Status: "True", Reason: "Over"},
@@ -264,7 +273,7 @@ func TestDrillThatCannotStartIsNotRetried(t *testing.T) {
 
 			// The obstacle disappears.
 			f.refusal, f.refusingRules = nil, nil
-			f.in.Now = t0.Add(time.Minute)
+			f.in.Now = testTime.Add(time.Minute)
 			for range 4 {
 				f.step(afterWriterChange)
 			}
@@ -287,7 +296,7 @@ func TestDrillStartIsRetriedWhileFederationIsUnreachable(t *testing.T) {
 	if got := f.in.Objects[0].Status.Detail; got != "no majority" {
 		t.Errorf("expected the reason in the status, found %q", got)
 	}
-	f.in.Now = t0.Add(startWithin + time.Second)
+	f.in.Now = testTime.Add(startWithin + time.Second)
 	f.step(sameWriter)
 	f.expectStatus(drillSummary{Phase: "Over", Outcome: "failed", Conditions: []conditionSummary{
 		{Type: "Started", Status: "False", Reason: "Missed"},
@@ -307,7 +316,7 @@ func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 	}{
 		"the object is deleted": {change: func(f *drillFixture) { f.in.Objects = nil }, ends: true},
 		"a finalizer delays the deletion": {
-			change: func(f *drillFixture) { f.in.Objects[0].DeletionTimestamp = new(metav1.NewTime(t0)) },
+			change: func(f *drillFixture) { f.in.Objects[0].DeletionTimestamp = new(metav1.NewTime(testTime)) },
 			ends:   true,
 		},
 		"the list of objects is incomplete": {change: func(f *drillFixture) { f.in.Objects, f.in.Whole = nil, false }, ends: false},
@@ -330,7 +339,7 @@ func TestDrillWhoseObjectIsDeletedEnds(t *testing.T) {
 				f.step(sameWriter)
 			}
 			v := f.view(drillA)
-			markRunning(v, t0.Add(time.Second))
+			markRunning(v, testTime.Add(time.Second))
 			c.change(f)
 			f.step(afterWriterChange) // another replica reconciles, without memory of the earlier steps
 			if ended := f.view(drillA).State == catalog.DrillEnded; ended != c.ends {
@@ -351,7 +360,7 @@ func TestDrillOfAServiceThatTheClusterMayNoLongerExportEnds(t *testing.T) {
 		f.step(sameWriter)
 	}
 	v := f.view(drillA)
-	markRunning(v, t0.Add(time.Second))
+	markRunning(v, testTime.Add(time.Second))
 	f.step(sameWriter)
 	f.refusingRules = []string{"payments"}
 	if plan := f.step(sameWriter); len(plan.Stops) != 1 ||
@@ -389,7 +398,7 @@ func TestDrillMissingFromFederationIsNotRestarted(t *testing.T) {
 
 func TestDrillsBeginInTheOrderOfTheirAge(t *testing.T) {
 	old, young := testDrill("z"), testDrill("a")
-	young.CreationTimestamp.Time = t0.Add(time.Second)
+	young.CreationTimestamp.Time = testTime.Add(time.Second)
 	f := newDrillFixture(t, young, old)
 	f.step(sameWriter) // sets both to Starting
 	var order []types.UID
@@ -405,12 +414,12 @@ func TestDrillsBeginInTheOrderOfTheirAge(t *testing.T) {
 // That status may already be written, so the drill must not start.
 func TestRefusedDrillDoesNotStartWhileTheInformerLags(t *testing.T) {
 	f := newDrillFixture(t, testDrill("a"))
-	attempts := newDrillAttempts()
+	attempts := newDrillState()
 	f.in.Refusals = attempts.refusals // later plans see the refusals that attempts remembers
 	f.step(sameWriter)                // sets Starting
 	f.refusingRules = []string{"payments"}
 	refused := f.in.Plan() // the plan is not executed, so the object still says Starting
-	attempts.remember(refused, f.in.Objects)
+	attempts.remember(refused)
 	f.refusingRules = nil
 	if diff := cmp.Diff(refused, f.in.Plan()); diff != "" {
 		t.Errorf("the plan has changed (-want +got):\n%s", diff)

@@ -1,15 +1,15 @@
-package intents
+package objectsync
 
 import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/kube/api/v1alpha1"
+	"github.com/federator/federator/replica/v1alpha1"
 )
 
 func TestDrillObjectWithAFaultBecomesAFaultDrill(t *testing.T) {
 	o := testDrill("slow")
-	in := Drills{Cluster: "w1", Region: "west"}
+	in := drillInput{Cluster: "w1", Region: "west"}
 	o.Spec.Objective = nil
 	o.Spec.Fault = &v1alpha1.DrillFault{Delay: "2s", GRPCStatus: "UNAVAILABLE", Percent: 25}
 	d, err := in.toCatalogDrill(o)
@@ -25,7 +25,7 @@ func TestDrillObjectWithAFaultBecomesAFaultDrill(t *testing.T) {
 
 func TestDrillObjectPassesOnItsBudget(t *testing.T) {
 	o := testDrill("strict")
-	in := Drills{Cluster: "w1", Region: "west"}
+	in := drillInput{Cluster: "w1", Region: "west"}
 	o.Spec.Calls = &v1alpha1.DrillCalls{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 20, RecordOnly: true}
 	want := catalog.CallBudget{MaxErrorIncreasePercent: 50, MaxLatencyIncreasePercent: 20, RecordOnly: true}
 	if d, err := in.toCatalogDrill(o); err != nil || d.Calls != want {
