@@ -4,6 +4,9 @@
 // This package provides rate-limited clients and shared informers ([Cluster]), detects outages
 // of the API server, and tracks missing RBAC permissions ([Rights]).
 //
+// It also has what the controllers of custom resources share. [ReconcileLoop] decides when to reconcile, [CompleteList] whether a
+// missing object was deleted, and [StatusWriter] writes the statuses. [WriteLimiter] limits the writes that a cluster's users can cause.
+//
 // Subpackages that run in a replica:
 //
 //   - kube/exports publishes the Services that ServiceExports select (Multi-Cluster Services

@@ -28,8 +28,7 @@ import (
 	"github.com/federator/federator/ingress/kubefeed"
 	"github.com/federator/federator/ingress/secretreport"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/kube/crdsync"
-	"github.com/federator/federator/kube/writelimit"
+	"github.com/federator/federator/kube"
 )
 
 // The rate of status updates, in the cluster and in one namespace.
@@ -63,7 +62,7 @@ type Syncer struct {
 	source   *compile.Source
 	feed     *kubefeed.Feed
 	gate     *gate
-	statuses *crdsync.StatusWriter
+	statuses *kube.StatusWriter
 
 	hasPolicies, ready atomic.Bool
 	// versions is the condition SupportedVersion, or nil before the CRDs have been read.
@@ -81,8 +80,8 @@ func New(c Config) (*Syncer, error) {
 		return err != nil
 	}
 	s.gate = newGate(controllerDown, func() bool { return s.feed.PoliciesAreStale() })
-	statusLimit := writelimit.New(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst)
-	s.statuses = crdsync.NewStatusWriter(statusLimit, c.Log, s.nextStatus)
+	statusLimit := kube.NewWriteLimiter(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst)
+	s.statuses = kube.NewStatusWriter(statusLimit, c.Log, s.nextStatus)
 	core := c.Core.Core().V1()
 	configMaps := core.ConfigMaps().Informer()
 	err := configMaps.SetTransform(onlyAuthorities)
@@ -155,12 +154,12 @@ func (s *Syncer) followStatuses(ctx context.Context) {
 
 func (s *Syncer) queueStatuses(keys ...compile.Key) {
 	for _, key := range keys {
-		s.statuses.Add(crdsync.Key{Kind: string(key.Kind), Namespace: key.Name.Namespace, Name: key.Name.Name})
+		s.statuses.Add(kube.StatusKey{Kind: string(key.Kind), Namespace: key.Name.Namespace, Name: key.Name.Name})
 	}
 }
 
 // nextStatus returns nil if an object needs no update now.
-func (s *Syncer) nextStatus(queued crdsync.Key) *crdsync.StatusUpdate {
+func (s *Syncer) nextStatus(queued kube.StatusKey) *kube.StatusUpdate {
 	kind := traffic.Kind(queued.Kind)
 	key := compile.Key{Kind: kind, Name: traffic.Name{Namespace: queued.Namespace, Name: queued.Name}}
 	object := s.feed.Object(key)
@@ -176,8 +175,8 @@ func (s *Syncer) nextStatus(queued crdsync.Key) *crdsync.StatusUpdate {
 		return nil
 	}
 	i := slices.IndexFunc(s.feed.Kinds, func(k kubefeed.Kind) bool { return k.Name == kind })
-	return &crdsync.StatusUpdate{Kind: queued.Kind, Object: object, Status: status, Write: func(ctx context.Context) error {
-		return crdsync.WriteStatus(ctx, s.Client.Resource(s.feed.Kinds[i].Resource), ingress.FieldManager, object, status)
+	return &kube.StatusUpdate{Kind: queued.Kind, Object: object, Status: status, Write: func(ctx context.Context) error {
+		return kube.WriteStatus(ctx, s.Client.Resource(s.feed.Kinds[i].Resource), ingress.FieldManager, object, status)
 	}}
 }
 

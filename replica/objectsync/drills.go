@@ -13,8 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/kube/crdsync"
-	"github.com/federator/federator/kube/writelimit"
+	"github.com/federator/federator/kube"
 	"github.com/federator/federator/replica/v1alpha1"
 )
 
@@ -39,7 +38,7 @@ type Drills interface {
 // drillState is what the writer remembers of the Drills from one plan to the next. [drillInput] explains the maps.
 type drillState struct {
 	kind     *kind
-	limit    *writelimit.Limiter
+	limit    *kube.WriteLimiter
 	decoded  map[*unstructured.Unstructured]*v1alpha1.Drill
 	refusals map[types.UID]*Refusal
 	stuck    map[types.UID]string
@@ -49,7 +48,7 @@ type drillState struct {
 func newDrillState() drillState {
 	return drillState{
 		kind:     drillKind(),
-		limit:    writelimit.New(clusterDrillEvery, clusterDrillBurst, namespaceDrillEvery, namespaceDrillBurst),
+		limit:    kube.NewWriteLimiter(clusterDrillEvery, clusterDrillBurst, namespaceDrillEvery, namespaceDrillBurst),
 		refusals: map[types.UID]*Refusal{},
 		stuck:    map[types.UID]string{},
 	}
@@ -144,7 +143,7 @@ func (s *Syncer) startDrill(ctx context.Context, start drillStart) {
 		return
 	}
 	s.drills.limit.Take(namespace, time.Now())
-	limited, cancel := context.WithTimeout(ctx, crdsync.WriteTimeout)
+	limited, cancel := context.WithTimeout(ctx, kube.WriteTimeout)
 	defer cancel()
 	err := s.Drills.StartDrill(limited, start.Drill)
 	s.metrics.countWrite(s.drills.kind, err)
@@ -166,7 +165,7 @@ func (s *Syncer) startDrill(ctx context.Context, start drillStart) {
 }
 
 func (s *Syncer) stopDrill(ctx context.Context, stop drillStop) {
-	limited, cancel := context.WithTimeout(ctx, crdsync.WriteTimeout)
+	limited, cancel := context.WithTimeout(ctx, kube.WriteTimeout)
 	defer cancel()
 	if err := s.Drills.StopDrill(limited, stop.ID, stop.Reason); err != nil && ctx.Err() == nil {
 		s.Log.Warn("could not stop a drill; retrying", "drill", stop.ID, "reason", stop.Reason, "error", err)

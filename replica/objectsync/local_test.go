@@ -8,7 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/kube/crdsync"
+	"github.com/federator/federator/kube"
 	"github.com/federator/federator/mesh/localcatalog"
 )
 
@@ -212,7 +212,7 @@ func TestOnlyTheGatewayAPIMayBeMissingWhenSidecarsAreFirstServed(t *testing.T) {
 	if !w.listed([]*kind{route}) || w.listed([]*kind{route, policy}) {
 		t.Error("expected to wait for the policies, and not for the routes")
 	}
-	w.missingSince[policy] = time.Now().Add(-2 * crdsync.UninstalledAfter)
+	w.missingSince[policy] = time.Now().Add(-2 * kube.UninstalledAfter)
 	if !w.listed([]*kind{route, policy}) {
 		t.Error("still waits for a kind that is not installed")
 	}

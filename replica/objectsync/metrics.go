@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/internal/scrape"
-	"github.com/federator/federator/kube/crdsync"
+	"github.com/federator/federator/kube"
 	"github.com/federator/federator/replica/v1alpha1"
 )
 
@@ -53,5 +53,5 @@ func count(counter, ofIntents *prometheus.CounterVec, k *kind, err error) {
 	if k.name == v1alpha1.KindResolutionPolicy || k.name == v1alpha1.KindDrill {
 		counter = ofIntents
 	}
-	counter.WithLabelValues(k.Name, crdsync.Result(err)).Inc()
+	counter.WithLabelValues(k.Name, kube.WriteResult(err)).Inc()
 }

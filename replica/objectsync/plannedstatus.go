@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/kinds/egress/gateway"
-	"github.com/federator/federator/kube/crdsync"
+	"github.com/federator/federator/kube"
 )
 
 const (
@@ -26,17 +26,17 @@ const (
 
 // queueStatuses hands the status updates of a plan to the status writer.
 func (s *Syncer) queueStatuses(planned []statusUpdate) {
-	var updates []*crdsync.StatusUpdate
+	var updates []*kube.StatusUpdate
 	for _, u := range planned {
 		write := func(ctx context.Context) error { return s.writeStatus(ctx, u) }
-		updates = append(updates, &crdsync.StatusUpdate{Kind: string(u.kind.name), Object: u.object, Status: u.status, Write: write})
+		updates = append(updates, &kube.StatusUpdate{Kind: string(u.kind.name), Object: u.object, Status: u.status, Write: write})
 	}
 	s.statuses.Replace(updates)
 }
 
 func (s *Syncer) writeStatus(ctx context.Context, u statusUpdate) error {
 	i, _ := s.watcher.informerOf(u.kind)
-	err := crdsync.WriteStatus(ctx, s.API.Resource(i.resource), fieldManager, u.object, u.status)
+	err := kube.WriteStatus(ctx, s.API.Resource(i.resource), fieldManager, u.object, u.status)
 	s.metrics.countStatus(u.kind, err)
 	if err == nil && u.event != (event{}) {
 		on := &corev1.ObjectReference{

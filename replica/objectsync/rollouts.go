@@ -18,8 +18,7 @@ import (
 	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/kube/crdsync"
-	"github.com/federator/federator/kube/writelimit"
+	"github.com/federator/federator/kube"
 	"github.com/federator/federator/replica/v1alpha1"
 )
 
@@ -51,7 +50,7 @@ type Rollouts interface {
 // rolloutState is what the writer remembers about Rollouts.
 type rolloutState struct {
 	kind  *kind
-	limit *writelimit.Limiter
+	limit *kube.WriteLimiter
 	// attempts holds the result of the last attempt to start each object, which its status may lack.
 	attempts map[types.UID]startAttempt
 }
@@ -62,7 +61,7 @@ type startAttempt struct {
 }
 
 func newRolloutState() rolloutState {
-	return rolloutState{kind: rolloutKind(), limit: writelimit.New(clusterStartEvery, clusterStartBurst, namespaceStartEvery, namespaceStartBurst)}
+	return rolloutState{kind: rolloutKind(), limit: kube.NewWriteLimiter(clusterStartEvery, clusterStartBurst, namespaceStartEvery, namespaceStartBurst)}
 }
 
 // hasStarted reports whether a generation has had its rollout. It then never starts another.
@@ -124,7 +123,7 @@ func (s *Syncer) startRollout(ctx context.Context, object *unstructured.Unstruct
 		status.Message = brief.Clip(invalid(err).message, maxMessage, "...")
 		return status
 	}
-	ctx, cancel := context.WithTimeout(ctx, crdsync.WriteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kube.WriteTimeout)
 	defer cancel()
 	plan, err := s.replaceRollout(ctx, object, strategy, s.rolloutOf(object, previous))
 	switch {

@@ -15,8 +15,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/kube/crdsync"
-	"github.com/federator/federator/kube/writelimit"
+	"github.com/federator/federator/kube"
 )
 
 const (
@@ -37,7 +36,7 @@ var ErrConflict = errors.New("the object has changed")
 
 // storeState is what the writer remembers between plans.
 type storeState struct {
-	limit  *writelimit.Limiter
+	limit  *kube.WriteLimiter
 	delays map[catalog.ObjectKey]delay
 	// replaced holds the spec that the last rate-limited write of an object replaced.
 	replaced map[catalog.ObjectKey][]byte
@@ -53,7 +52,7 @@ type delay struct {
 
 func newStoreState() storeState {
 	return storeState{
-		limit:    writelimit.New(clusterChangeEvery, clusterChangeBurst, namespaceChangeEvery, namespaceChangeBurst),
+		limit:    kube.NewWriteLimiter(clusterChangeEvery, clusterChangeBurst, namespaceChangeEvery, namespaceChangeBurst),
 		replaced: map[catalog.ObjectKey][]byte{}, orphans: map[catalog.ObjectKey]catalog.ObjectVersion{},
 	}
 }
@@ -114,7 +113,7 @@ func (s *Syncer) execute(ctx context.Context, w write, lastReason string) string
 	if !rollback && !s.state.limit.Allows(w.namespace, time.Now()) {
 		return fmt.Sprintf("the objects in namespace %s or in the cluster change too often; a namespace can make one change every %s, after a burst of %d", w.namespace, namespaceChangeEvery, namespaceChangeBurst)
 	}
-	limited, cancel := context.WithTimeout(ctx, crdsync.WriteTimeout)
+	limited, cancel := context.WithTimeout(ctx, kube.WriteTimeout)
 	defer cancel()
 	done, err := s.put(limited, w)
 	switch {

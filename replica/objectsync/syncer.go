@@ -19,11 +19,10 @@ import (
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kinds/egress"
 	"github.com/federator/federator/kinds/egress/external"
-	"github.com/federator/federator/kube/crdsync"
-	"github.com/federator/federator/kube/writelimit"
+	"github.com/federator/federator/kube"
 )
 
-// The intervals of the [crdsync.Loop].
+// The intervals of the [kube.Loop].
 const (
 	resyncInterval = time.Second
 	debounce       = 20 * time.Millisecond
@@ -81,7 +80,7 @@ type Syncer struct {
 	Config
 	kinds    []*kind
 	watcher  *watcher
-	statuses *crdsync.PlannedStatuses
+	statuses *kube.PlannedStatuses
 	metrics  *metrics
 	wake     chan struct{}
 
@@ -105,8 +104,8 @@ func New(c Config) (*Syncer, error) {
 		Config: c, kinds: storedKinds(), metrics: metrics, wake: make(chan struct{}, 1),
 		state: newStoreState(), rollouts: newRolloutState(), drills: newDrillState(),
 	}
-	statusLimit := writelimit.New(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst)
-	s.statuses = crdsync.NewPlannedStatuses(statusLimit, c.Log, c.Leading)
+	statusLimit := kube.NewWriteLimiter(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst)
+	s.statuses = kube.NewPlannedStatuses(statusLimit, c.Log, c.Leading)
 	routesWanted := c.Services.AnyOptedIn
 	if c.Local != nil {
 		s.kinds, routesWanted = localKinds(s.kinds, !c.WithoutSidecars), func() bool { return true }
@@ -119,7 +118,7 @@ func New(c Config) (*Syncer, error) {
 }
 
 // ExportHandler returns a handler for the informer of ServiceExports.
-func (s *Syncer) ExportHandler() cache.ResourceEventHandler { return crdsync.OnChange(s.wakeUp) }
+func (s *Syncer) ExportHandler() cache.ResourceEventHandler { return kube.OnChange(s.wakeUp) }
 
 func (s *Syncer) wakeUp() {
 	wait.Wake(s.wake)
@@ -132,7 +131,7 @@ func (s *Syncer) Run(ctx context.Context) {
 	running.Go(func() { s.watcher.run(ctx) })
 	running.Go(func() { s.statuses.Run(ctx) })
 	concerns := func(name catalog.ServiceName) bool { return s.concern[name.Namespace] }
-	crdsync.Loop{Catalog: s.Catalog, Wake: s.wake, Concerns: concerns, Debounce: debounce, Resync: resyncInterval, Reconcile: s.reconcile}.Run(ctx)
+	kube.ReconcileLoop{Catalog: s.Catalog, Wake: s.wake, Concerns: concerns, Debounce: debounce, Resync: resyncInterval, Reconcile: s.reconcile}.Run(ctx)
 }
 
 // reconcile makes a plan and executes it. It returns how long the planning took.

@@ -18,7 +18,6 @@ import (
 
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
-	"github.com/federator/federator/kube/crdsync"
 )
 
 const (
@@ -28,7 +27,7 @@ const (
 
 // API is the cluster's API server.
 type API interface {
-	crdsync.Link
+	kube.Link
 	NewInformer(schema.GroupVersionResource) cache.SharedIndexInformer
 	Resource(schema.GroupVersionResource) dynamic.NamespaceableResourceInterface
 	// Served returns the resources of an API version. The list is empty if it is not installed.
@@ -142,7 +141,7 @@ func (w *watcher) run(ctx context.Context) {
 				return false
 			}
 			i := w.api.NewInformer(resource)
-			_, _ = i.AddEventHandler(crdsync.OnChange(w.changed)) // fails only for a stopped informer
+			_, _ = i.AddEventHandler(kube.OnChange(w.changed)) // fails only for a stopped informer
 			running.Go(func() { i.RunWithContext(ctx) })
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -219,7 +218,7 @@ func (w *watcher) listed(kinds []*kind) bool {
 		i, watched := w.informers[k]
 		since, missing := w.missingSince[k]
 		if !watched {
-			return !missing || k.Group() != GatewayGroup && time.Since(since) <= crdsync.UninstalledAfter
+			return !missing || k.Group() != GatewayGroup && time.Since(since) <= kube.UninstalledAfter
 		}
 		_, lacking := w.api.Lacking(k.Plural)
 		return !i.HasSynced() && (k.Group() != GatewayGroup || lacking == nil)
@@ -234,9 +233,9 @@ func (w *watcher) list(k *kind) (objects []*unstructured.Unstructured, current b
 	w.mu.Unlock()
 	if !watched {
 		_, outage := w.api.State()
-		return nil, outage == nil && missing && time.Since(missingSince) > crdsync.UninstalledAfter
+		return nil, outage == nil && missing && time.Since(missingSince) > kube.UninstalledAfter
 	}
-	listed, current := crdsync.List(w.api, k.Plural, i.HasSynced(), i.GetStore().List)
+	listed, current := kube.CompleteList(w.api, k.Plural, i.HasSynced(), i.GetStore().List)
 	for _, object := range listed {
 		objects = append(objects, object.(*unstructured.Unstructured))
 	}

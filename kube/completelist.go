@@ -1,32 +1,28 @@
-// Package crdsync is what the controllers of custom resources (objectsync and kubesync) have in common.
-// [Loop] decides when to reconcile, [List] whether a missing object was deleted, and [StatusWriter] writes the statuses.
-package crdsync
+package kube
 
 import (
 	"errors"
 	"time"
 
 	"k8s.io/client-go/tools/cache"
-
-	"github.com/federator/federator/kube"
 )
 
 // UninstalledAfter is how long a kind must be missing before its objects count as deleted.
 // An API server that is starting may not serve it yet.
 const UninstalledAfter = time.Minute
 
-// Link has the methods of [kube.Cluster] that report on the connection to the API server.
+// Link has the methods of [Cluster] that report on the connection to the API server.
 type Link interface {
 	State() (since time.Time, err error)
 	Lacking(resource string) (since time.Time, err error)
 }
 
-// List returns the objects of an informer, and whether the list is complete. Only an object that a complete list lacks may
+// CompleteList returns the objects of an informer, and whether the list is complete. Only an object that a complete list lacks may
 // be deleted from the federation. No list is complete during an outage, and a kind whose CRD is uninstalled has no objects.
-func List[T any](link Link, resource string, synced bool, cached func() []T) (objects []T, complete bool) {
+func CompleteList[T any](link Link, resource string, synced bool, cached func() []T) (objects []T, complete bool) {
 	_, outage := link.State()
 	since, lacking := link.Lacking(resource)
-	if errors.Is(lacking, kube.ErrNotInstalled) && time.Since(since) > UninstalledAfter {
+	if errors.Is(lacking, ErrNotInstalled) && time.Since(since) > UninstalledAfter {
 		return nil, outage == nil
 	}
 	return cached(), synced && outage == nil && lacking == nil
@@ -37,8 +33,8 @@ func OnChange(fn func()) cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{AddFunc: func(any) { fn() }, UpdateFunc: func(any, any) { fn() }, DeleteFunc: func(any) { fn() }}
 }
 
-// Result returns the label with which metrics count a write.
-func Result(err error) string {
+// WriteResult returns the label with which metrics count a write.
+func WriteResult(err error) string {
 	if err != nil {
 		return "failed"
 	}

@@ -1,4 +1,4 @@
-package crdsync
+package kube
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/kube/writelimit"
 )
 
 const (
@@ -28,8 +27,8 @@ const (
 	rewriteAfter = 5 * time.Second
 )
 
-// Key identifies an object in the cluster.
-type Key struct{ Kind, Namespace, Name string }
+// StatusKey identifies an object in the cluster.
+type StatusKey struct{ Kind, Namespace, Name string }
 
 // StatusUpdate is a new status for one version of an object.
 type StatusUpdate struct {
@@ -44,12 +43,12 @@ type StatusUpdate struct {
 // StatusWriter updates the statuses of one controller in the background, so that a slow API server never delays a write
 // to the federation. It limits the rate of updates, lets namespaces take turns, and retries failures.
 type StatusWriter struct {
-	next  func(Key) *StatusUpdate
+	next  func(StatusKey) *StatusUpdate
 	log   *slog.Logger
-	queue workqueue.TypedInterface[Key]
+	queue workqueue.TypedInterface[StatusKey]
 	// Only the goroutine of Run uses these.
-	limit    *writelimit.Limiter
-	progress map[Key]*statusProgress
+	limit    *WriteLimiter
+	progress map[StatusKey]*statusProgress
 }
 
 // statusProgress is the state of an object until it needs no update.
@@ -67,13 +66,13 @@ type statusProgress struct {
 }
 
 // NewStatusWriter returns a writer. next returns the update that an object needs now, or nil.
-func NewStatusWriter(limit *writelimit.Limiter, log *slog.Logger, next func(Key) *StatusUpdate) *StatusWriter {
-	queue := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[Key]{Queue: &fairQueue{waiting: map[group][]Key{}}})
-	return &StatusWriter{next: next, log: log, queue: queue, limit: limit, progress: map[Key]*statusProgress{}}
+func NewStatusWriter(limit *WriteLimiter, log *slog.Logger, next func(StatusKey) *StatusUpdate) *StatusWriter {
+	queue := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[StatusKey]{Queue: &fairQueue{waiting: map[group][]StatusKey{}}})
+	return &StatusWriter{next: next, log: log, queue: queue, limit: limit, progress: map[StatusKey]*statusProgress{}}
 }
 
 // Add queues an object. Call it whenever the object or its wanted status changes.
-func (w *StatusWriter) Add(key Key) { w.queue.Add(key) }
+func (w *StatusWriter) Add(key StatusKey) { w.queue.Add(key) }
 
 // Run writes until ctx ends.
 func (w *StatusWriter) Run(ctx context.Context) {
@@ -90,7 +89,7 @@ func (w *StatusWriter) Run(ctx context.Context) {
 }
 
 // advance writes the status of an object if that is due, and otherwise queues the object for that time.
-func (w *StatusWriter) advance(ctx context.Context, key Key) {
+func (w *StatusWriter) advance(ctx context.Context, key StatusKey) {
 	u := w.next(key)
 	if u == nil {
 		delete(w.progress, key)
@@ -119,7 +118,7 @@ func (w *StatusWriter) advance(ctx context.Context, key Key) {
 }
 
 // write makes one attempt, and records its result in p.
-func (w *StatusWriter) write(ctx context.Context, key Key, u *StatusUpdate, p *statusProgress) {
+func (w *StatusWriter) write(ctx context.Context, key StatusKey, u *StatusUpdate, p *statusProgress) {
 	w.limit.TakeCluster(time.Now())
 	limited, cancel := context.WithTimeout(ctx, WriteTimeout)
 	defer cancel()

@@ -1,23 +1,21 @@
-package crdsync
+package kube
 
 import (
 	"log/slog"
 	"sync"
-
-	"github.com/federator/federator/kube/writelimit"
 )
 
 // PlannedStatuses is a [StatusWriter] for a controller that plans the statuses of all its objects at once.
 type PlannedStatuses struct {
 	*StatusWriter
 	mu     sync.Mutex
-	wanted map[Key]*StatusUpdate
+	wanted map[StatusKey]*StatusUpdate
 }
 
 // NewPlannedStatuses returns a writer that writes only while leading returns true.
-func NewPlannedStatuses(limit *writelimit.Limiter, log *slog.Logger, leading func() bool) *PlannedStatuses {
+func NewPlannedStatuses(limit *WriteLimiter, log *slog.Logger, leading func() bool) *PlannedStatuses {
 	p := &PlannedStatuses{}
-	p.StatusWriter = NewStatusWriter(limit, log, func(key Key) *StatusUpdate {
+	p.StatusWriter = NewStatusWriter(limit, log, func(key StatusKey) *StatusUpdate {
 		if !leading() {
 			return nil
 		}
@@ -33,9 +31,9 @@ func (p *PlannedStatuses) Replace(updates []*StatusUpdate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before := p.wanted
-	p.wanted = make(map[Key]*StatusUpdate, len(updates))
+	p.wanted = make(map[StatusKey]*StatusUpdate, len(updates))
 	for _, u := range updates {
-		key := Key{u.Kind, u.Object.GetNamespace(), u.Object.GetName()}
+		key := StatusKey{u.Kind, u.Object.GetNamespace(), u.Object.GetName()}
 		p.wanted[key] = u
 		p.Add(key)
 	}

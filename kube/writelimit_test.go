@@ -1,4 +1,4 @@
-package writelimit
+package kube
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 )
 
 func TestOneNamespaceCannotUseUpTheBudgetOfOthers(t *testing.T) {
-	a := New(time.Second, 1000, 10*time.Second, 5)
+	a := NewWriteLimiter(time.Second, 1000, 10*time.Second, 5)
 	now := time.Now()
 	take := func(namespace string) (n int) {
 		for a.Allows(namespace, now) {

@@ -1,4 +1,4 @@
-package crdsync
+package kube
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 // idleFactor limits the share of a core that planning takes while changes keep coming.
 const idleFactor = 10
 
-// Loop calls a controller whenever the cluster's objects or the federation's may have changed.
-type Loop struct {
+// ReconcileLoop calls a controller whenever the cluster's objects or the federation's may have changed.
+type ReconcileLoop struct {
 	Catalog *catalog.Catalog
 	// Wake receives a value when an object in the cluster changes.
 	Wake <-chan struct{}
@@ -28,7 +28,7 @@ type Loop struct {
 }
 
 // Run reconciles until ctx ends.
-func (l Loop) Run(ctx context.Context) {
+func (l ReconcileLoop) Run(ctx context.Context) {
 	changes := l.Catalog.Watch()
 	defer changes.Close()
 	resync := time.NewTicker(l.Resync)
@@ -40,7 +40,7 @@ func (l Loop) Run(ctx context.Context) {
 	}
 }
 
-func (l Loop) awaitChange(ctx context.Context, changes *catalog.Watch, resync <-chan time.Time) {
+func (l ReconcileLoop) awaitChange(ctx context.Context, changes *catalog.Watch, resync <-chan time.Time) {
 	for {
 		select {
 		case <-ctx.Done():
