@@ -12,9 +12,6 @@ import (
 const sourceBytes = 53_900_000
 
 func TestTheFirstBuildTakesNoLonger(t *testing.T) {
-	for name, value := range map[string]string{"GOOS": "linux", "GOARCH": "amd64", "CGO_ENABLED": "0"} {
-		t.Setenv(name, value)
-	}
 	var sum int64
 	for _, path := range list(t, `{{with .Module}}{{if not .Main}}{{range $.GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}{{end}}`, "-deps", "./cmd/federator") {
 		if path == "" {
@@ -34,10 +31,11 @@ func TestTheFirstBuildTakesNoLonger(t *testing.T) {
 	}
 }
 
-// list runs go list at the root of the repository and returns its lines.
+// list runs go list for linux/amd64 at the root of the repository, and returns its lines.
 func list(t *testing.T, format string, args ...string) []string {
 	t.Helper()
 	cmd := exec.Command("go", append([]string{"list", "-f", format}, args...)...)
+	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "CGO_ENABLED=0")
 	cmd.Dir = "../.."
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

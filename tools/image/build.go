@@ -110,10 +110,10 @@ func (b builder) write(ctx context.Context, out string) (v1.Hash, error) {
 	return index.Digest()
 }
 
-// compile builds the binary as make build does, and without what differs from one
-// build to the next.
+// compile builds the binary without a symbol table, debugging information, and what differs from one build to the next.
+// Stack traces and profiles keep their names, which the runtime has in a table of its own.
 func (b builder) compile(ctx context.Context, arch, binary string) error {
-	ldflags := "-ldflags=-buildid= -X github.com/federator/federator/internal/version.commit=" + b.commit()
+	ldflags := "-ldflags=-s -w -buildid= -X github.com/federator/federator/internal/version.commit=" + b.commit()
 	ldflags += " -X github.com/federator/federator/internal/version.image=" + os.Getenv("FEDERATOR_RELEASE_IMAGE") // from tools/publish
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", ldflags, "-o", binary, "./cmd/federator")
 	cmd.Dir = b.source

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"debug/buildinfo"
+	"debug/elf"
 	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
@@ -243,6 +244,9 @@ func (s stored) image(d v1.Descriptor, arch string, all []v1.Descriptor, beside 
 	}
 	if setting(info, "GOARCH") != arch || setting(info, "CGO_ENABLED") != "0" || setting(info, "-trimpath") != "true" {
 		s.Errorf("expected a static binary for %s, found the settings %v", arch, info.Settings)
+	}
+	if program, err := elf.NewFile(bytes.NewReader(files["federator"])); err != nil || program.Section(".symtab") != nil {
+		s.Errorf("expected a stripped binary: %v", err)
 	}
 	s.sbom(d, all, files["federator"], beside+"-"+arch+".spdx.json")
 }
