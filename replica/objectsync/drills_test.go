@@ -23,6 +23,7 @@ func (h *harness) StartDrill(_ context.Context, d catalog.Drill) error {
 	if h.raftDown != nil {
 		return h.raftDown
 	}
+	d.Created = time.Now()
 	h.putObject("start drill", catalog.ObjectKey{Kind: catalog.KindDrill, Name: d.ID}, must.Get(json.Marshal(d)))
 	return nil
 }
