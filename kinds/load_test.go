@@ -54,7 +54,7 @@ var invalidFiles = map[string]string{
 	policy + "spec:\n  weights: [{place: a}]\n":                                          `f:5: spec.weights: expected one entry with a weight for "a"`,
 	policy + "spec:\n  weights: [{place: a, weight: 1}, {place: a, weight: 2}]\n":        "f:5: spec.weights: expected one entry",
 	policy + "spec:\n\tramp: 1s\n":                                                       `f:5: not valid YAML: found character that cannot start any token; the line is "\tramp: 1s"`,
-	policy + "spec: {ramp: 1s\n":                                                         "f:3: not valid YAML",
+	policy + "spec: {ramp: 1s\n":                                                         "f:4: not valid YAML",
 	policy:                                                                               "f:1: spec: expected a value",
 	policy + "spec: {}\n---\n" + policy + "spec: {}\n":                                   "f:6: resolutionpolicy/shop/checkout is defined twice",
 	header("ResolutionPolicy", "name: checkout") + "spec: {}\n":                          "f:3: metadata.namespace: expected",

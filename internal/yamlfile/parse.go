@@ -43,7 +43,10 @@ func Parse(file []byte) (roots []*yaml.Node, err error) {
 }
 
 var (
-	libraryPrefix = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
+	libraryError = regexp.MustCompile(`(?s)^yaml: (?:line (\d+): )?(.*)`)
+	// The library counts the lines of errorsFromZero from 0, and knows no line of errorsWithoutLine. It leaves out the first line.
+	errorsFromZero    = regexp.MustCompile(`^did not find expected (key|node content|[<'][-,d])`)
+	errorsWithoutLine = regexp.MustCompile(`UTF-8|Unicode|control characters|anchor`)
 	// secretWords occur in the files that hold credentials, such as manifests with a Secret, or the services of Consul with a token.
 	secretWords = regexp.MustCompile(`(?i)secret|token|password|authorization"?:|private key|key-data|api.?key`)
 )
@@ -52,13 +55,17 @@ var (
 // see. Errors end up in logs, so it quotes nothing of a file that may hold secrets.
 func syntaxMistake(text []byte, err error) Mistakes {
 	m := Mistake{Reason: err.Error()}
-	if prefix := libraryPrefix.FindStringSubmatch(m.Reason); prefix != nil {
-		m.Line, _ = strconv.Atoi(prefix[1]) // 0 if the library names no line
-		m.Reason = m.Reason[len(prefix[0]):]
+	if parts := libraryError.FindStringSubmatch(m.Reason); parts != nil {
+		m.Line, _ = strconv.Atoi(parts[1]) // 0 if the library names no line
+		m.Reason = parts[2]
+	}
+	if errorsFromZero.MatchString(m.Reason) || m.Line == 0 && !errorsWithoutLine.MatchString(m.Reason) {
+		m.Line++
 	}
 	m.Reason = "not valid YAML: " + m.Reason
-	lines := bytes.SplitN(text, []byte("\n"), m.Line+1)
-	if m.Line > 0 && m.Line <= len(lines) && !secretWords.Match(text) {
+	lines := bytes.SplitN(bytes.TrimRight(text, "\r\n"), []byte("\n"), m.Line+1)
+	m.Line = min(m.Line, len(lines)) // the end of the file belongs to its last line
+	if m.Line > 0 && !secretWords.Match(text) {
 		m.Reason += fmt.Sprintf("; the line is %q", Clip(string(bytes.TrimRight(lines[m.Line-1], "\r"))))
 	}
 	return Mistakes{m}

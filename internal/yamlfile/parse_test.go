@@ -162,6 +162,10 @@ func TestParseQuotesTheLineOfASyntaxError(t *testing.T) {
 		"\xff\xfea\x00:\x00\n\x00\t\x00b\x00":    "line 2: " + tab + `; the line is "\tb"`,
 		"a: 1\n---\nb:\n\tc: “d”":                "line 4: " + tab + `; the line is "\tc: “d”"`,
 		"kind: Secret\ndata:\n\tkey: c2VjcmV0\n": "line 3: " + tab,
+		"```yaml\na: 1\n":                        "line 1: " + tab + "; the line is \"```yaml\"",
+		"a: 1\nb: {c: 1\nd: 2\n":                 `line 2: not valid YAML: did not find expected ',' or '}'; the line is "b: {c: 1"`,
+		"a: [\n":                                 `line 1: not valid YAML: did not find expected node content; the line is "a: ["`,
+		"a: 1\nb: \xfc\n":                        "not valid YAML: invalid leading UTF-8 octet",
 		"a:\n\tPassword: hunter2\n":              "line 2: " + tab,
 	} {
 		if _, err := Parse([]byte(text)); err == nil || err.Error() != want {

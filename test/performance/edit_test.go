@@ -29,6 +29,29 @@ func (a *Agent) editByCall() time.Duration {
 	return a.AwaitService(i).Sub(began)
 }
 
+// An edit parses the whole file, so its time grows with the file. Only the size of 20,000 endpoints has a target.
+func TestPerformanceFileEdit(t *testing.T) {
+	result.Require(t)
+	small := StartAgent(t, WithEndpoints(baselineEndpoints))
+	rounds := result.Size(11, 1)
+	for _, size := range []struct {
+		endpoints int
+		max       float64
+	}{{endpoints: largeEndpoints() / 100}, {endpoints: largeEndpoints() / 10, max: 0.5}, {endpoints: largeEndpoints()}} {
+		large := StartAgent(t, WithEndpoints(size.endpoints))
+		large.AwaitIdle(result.Size(2*time.Second, 100*time.Millisecond))
+		value, baseline := interleave(rounds, large, small, func(a *Agent, round int) time.Duration {
+			defer a.AwaitIdle(result.Size(time.Second, 100*time.Millisecond))
+			return a.editFile(round * a.Services.Count / rounds)
+		})
+		large.Stop()
+		result.Record(t, result.Row{
+			Table: "changes", What: "One edit in the services file until DNS answers, among " + result.Thousands(size.endpoints) + " endpoints",
+			Unit: result.Seconds, Value: value, Baseline: baseline, BaselineName: "100 endpoints", Max: size.max,
+		})
+	}
+}
+
 func TestPerformanceEdit(t *testing.T) {
 	result.Require(t)
 	large, small := StartAgent(t, WithEndpoints(largeEndpoints())), StartAgent(t, WithEndpoints(baselineEndpoints))
@@ -38,7 +61,6 @@ func TestPerformanceEdit(t *testing.T) {
 		name, what string
 		edit       func(a *Agent, round int) time.Duration
 	}{
-		{"file", "in the services file", func(a *Agent, round int) time.Duration { return a.editFile(round * a.Services.Count / rounds) }},
 		{"command", "by `apply`", func(a *Agent, _ int) time.Duration { return a.editByCommand() }},
 		{"call", "by the API call of `apply`", func(a *Agent, _ int) time.Duration { return a.editByCall() }},
 	} {

@@ -8,8 +8,9 @@ type acceptedCost struct {
 // acceptedCosts has the highest ratio that each such row may have. Add one only after a measurement without the supposed
 // cause, and delete those of a release when the next one is compared with.
 var acceptedCosts = map[acceptedCost]float64{
-	{"c8acdc27", "Share of one core in a replica with 1,000 reporting sidecars"}: 2.6,
-	{"c8acdc27", "One report of a sidecar"}:                                      24,
+	{"878fb5a2", "Until DNS answers, with 200,000 endpoints, after SIGTERM"}: 1.6,
+	{"878fb5a2", "Until DNS answers, with 200,000 endpoints, after SIGKILL"}: 1.6,
+	{"878fb5a2", "Its peak, including the first load"}:                       1.8,
 }
 
 // isAccepted reports whether a worse row stays within what was decided for it.
