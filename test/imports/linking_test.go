@@ -18,7 +18,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		signals/health
 	`},
 	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `
-		bootstrap cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/demo
+		cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/demo
 		cmd/federator/internal/identity cmd/federator/internal/podagent cmd/federator/internal/service deploy docs
 		ingress/edgefilters ingress/ingressxds ingress/ratelimit machine/mesh machine/workloadapi mesh/eastwest/eastwestxds
 		mesh/egressxds mesh/sidecarxds replica replica/inpod replica/xdsserver signals/health telemetry/cause

@@ -60,7 +60,7 @@ func TestTopShowsGoldenSignalsWithin120Columns(t *testing.T) {
 	}
 	answer := &loadpb.TopResponse{
 		Dropped: []*loadpb.Dropped{{Region: "south", PerSecond: 12}},
-		Gaps:    []*loadpb.Gap{{Region: "north", Reason: "is old", Partial: true}},
+		Gaps:    []*loadpb.Gap{{Region: "north", Reason: "does not answer"}},
 		Rows: []*loadpb.TopRow{
 			measured(key("shop/checkout", "federated", "frontend"), &loadpb.Encryption{EncryptedPercent: 99.99, PlaintextPercent: 0.01}),
 			measured(key("shop/checkout", "local", "frontend"), &loadpb.Encryption{PlaintextPercent: 100}),
@@ -77,7 +77,7 @@ shop/db  shop/checkout  eu-central  eu-central  8.0   2.0         0.5         1.
 
 Proxyless gRPC clients report no percentiles, status classes or TLS.
 Not included: region south dropped 12.0 requests and connections a second at its limits, for any service
-Only load reports are included: region north is old
+Not included: region north does not answer
 `
 	// 99.99 % of TLS must not be rounded to "all", and traffic of unknown encryption is ignored.
 	for _, test := range []struct {
