@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"reflect"
 	"strings"
@@ -12,8 +11,7 @@ import (
 	yamlnode "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/internal/strictyaml"
-	"github.com/federator/federator/internal/yamlinput"
+	"github.com/federator/federator/internal/yamlfile"
 )
 
 const maxConfigBytes = 1 << 20
@@ -39,13 +37,17 @@ func LoadConfig(path string) (Config, error) {
 // ParseConfig is like [LoadConfig] for the contents of a file. It uses path only in errors.
 func ParseConfig(path string, b []byte) (Config, error) {
 	var c Config
-	root, err := onlyDocument(b)
-	if err != nil {
+	roots, err := yamlfile.Parse(b)
+	switch {
+	case err != nil:
 		return c, fmt.Errorf("config file %s: %w", path, err)
-	}
-	if root == nil {
+	case len(roots) == 0:
 		return c, nil
+	case len(roots) > 1:
+		return c, fmt.Errorf("config file %s: line %d: expected one YAML document, found a second; "+
+			"remove the --- before it, and merge any repeated keys", path, roots[1].Line)
 	}
+	root := roots[0]
 	if err := yaml.UnmarshalStrict(b, &c); err == nil && !reflect.ValueOf(c).IsZero() { // it reads only the first document
 		return c, nil
 	}
@@ -56,28 +58,6 @@ func ParseConfig(path string, b []byte) (Config, error) {
 		err = mistakes
 	}
 	return c, fmt.Errorf("config file %s: %w; the fields are listed in docs/configuration.md", path, err)
-}
-
-// onlyDocument returns the one document of a file that is not empty, or nil if there is none.
-func onlyDocument(b []byte) (root *yamlnode.Node, err error) {
-	for decoder := yamlinput.NewDecoder(strictyaml.UnescapeSlashes(b)); ; {
-		document, err := decoder.Next()
-		switch {
-		case errors.Is(err, io.EOF):
-			return root, nil
-		case err != nil:
-			if causes := strictyaml.Explained(b, nil); len(causes) > 0 {
-				return nil, strictyaml.Mistakes(causes)
-			}
-			return nil, err
-		case strictyaml.IsNull(document.Content[0]):
-		case root != nil:
-			return nil, fmt.Errorf("line %d: expected one YAML document, found a second; remove the --- before it, and merge any repeated keys",
-				document.Content[0].Line)
-		default:
-			root = document.Content[0]
-		}
-	}
 }
 
 // decodeConfig decodes as Kubernetes does, because parts of the configuration are Kubernetes' types.
@@ -91,9 +71,9 @@ func decodeConfig(root *yamlnode.Node) (c Config, err error) {
 
 // locateMistakes finds the lines of the errors in the mapping below some keys. decodeConfig reports neither a line nor more than
 // one error, so each entry is decoded again in a document of its own.
-func locateMistakes(mapping *yamlnode.Node, keys []*yamlnode.Node) (found strictyaml.Mistakes) {
+func locateMistakes(mapping *yamlnode.Node, keys []*yamlnode.Node) (found yamlfile.Mistakes) {
 	seen := map[string]bool{}
-	for i := 0; mapping.Kind == yamlnode.MappingNode && i < len(mapping.Content) && len(found) < strictyaml.MaxErrors; i += 2 {
+	for i := 0; mapping.Kind == yamlnode.MappingNode && i < len(mapping.Content) && len(found) < yamlfile.MaxErrors; i += 2 {
 		key, value := mapping.Content[i], mapping.Content[i+1]
 		path := append(keys[:len(keys):len(keys)], key)
 		err := decodeAt(path, value)
@@ -109,9 +89,9 @@ func locateMistakes(mapping *yamlnode.Node, keys []*yamlnode.Node) (found strict
 		if err != nil {
 			names := make([]string, len(path))
 			for i, k := range path {
-				names[i] = strictyaml.Clip(k.Value)
+				names[i] = yamlfile.Clip(k.Value)
 			}
-			found = append(found, strictyaml.Mistake{Line: key.Line, Reason: strings.Join(names, ".") + ": " + describeMistake(err, path, value)})
+			found = append(found, yamlfile.Mistake{Line: key.Line, Reason: strings.Join(names, ".") + ": " + describeMistake(err, path, value)})
 		}
 	}
 	return found
@@ -152,5 +132,5 @@ func describeMistake(err error, path []*yamlnode.Node, value *yamlnode.Node) str
 	default:
 		expected = "a whole number"
 	}
-	return "expected " + expected + ", found " + strictyaml.Describe(value)
+	return "expected " + expected + ", found " + yamlfile.Describe(value)
 }

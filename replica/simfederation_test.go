@@ -20,7 +20,6 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/sockets"
@@ -28,6 +27,7 @@ import (
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/replay"
+	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/virtualnet"
 )
 
@@ -318,7 +318,7 @@ func (f *simFederation) publishWeb(n *simNode) error {
 	}
 	ctx, cancel := commandContext()
 	defer cancel()
-	_, err := n.operatorServer().ApplyServices(ctx, &pb.ApplyServicesRequest{Document: []byte(document)})
+	_, err := n.objects().Apply(ctx, requests.Services(document))
 	return err
 }
 
@@ -351,19 +351,15 @@ func (f *simFederation) start(n *simNode) {
 	cfg.Advertise.Peer = n.place.PeerAddress
 	cfg.Listen.HTTP = "off"
 	cfg.Listen.Socket = filepath.Join(os.DevNull, "socket") // cannot be opened; a real socket would stop the virtual clock
-	r := &Replica{
-		cfg:         cfg.WithDefaults(),
-		dir:         datadir.Dir(cfg.DataDir),
-		started:     time.Now(),
-		founded:     make(chan struct{}),
-		wallClock:   n.now,
-		beforeWrite: n.disk.beforeWrite,
-	}
+	l := newLaunch(cfg.WithDefaults())
+	l.wallClock = n.now
+	l.beforeWrite = n.disk.beforeWrite
 	n.host = f.network.Host(n.addr)
 	ctx, cancel := context.WithCancel(sockets.With(context.Background(), n.host))
-	if err := r.open(ctx, slog.New(slog.NewTextHandler(&f.logs, nil))); err != nil {
+	r, err := l.open(ctx, slog.New(slog.NewTextHandler(&f.logs, nil)))
+	if err != nil {
 		cancel()
-		f.t.Fatalf("%s does not start: %v", n, errors.Join(err, r.close()))
+		f.t.Fatalf("%s does not start: %v", n, errors.Join(err, l.close()))
 	}
 	if n.resumes {
 		r.follower.rollback.Started = f.began

@@ -5,11 +5,14 @@ import (
 	"context"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/kinds/egress/gateway"
-	"github.com/federator/federator/kube/crdsync"
+	"github.com/federator/federator/kube"
 )
 
 const (
@@ -23,20 +26,27 @@ const (
 
 // queueStatuses hands the status updates of a plan to the status writer.
 func (s *Syncer) queueStatuses(planned []statusUpdate) {
-	var updates []*crdsync.StatusUpdate
+	var updates []*kube.StatusUpdate
 	for _, u := range planned {
 		write := func(ctx context.Context) error { return s.writeStatus(ctx, u) }
-		updates = append(updates, &crdsync.StatusUpdate{Kind: string(u.kind.name), Object: u.object, Status: u.status, Write: write})
+		updates = append(updates, &kube.StatusUpdate{Kind: string(u.kind.name), Object: u.object, Status: u.status, Write: write})
 	}
 	s.statuses.Replace(updates)
 }
 
 func (s *Syncer) writeStatus(ctx context.Context, u statusUpdate) error {
 	i, _ := s.watcher.informerOf(u.kind)
-	err := crdsync.WriteStatus(ctx, s.API.Resource(i.resource), fieldManager, u.object, u.status)
-	s.metrics.statuses.WithLabelValues(string(u.kind.name), crdsync.Result(err)).Inc()
-	if err == nil {
-		s.recordEvent(ctx, u)
+	err := kube.WriteStatus(ctx, s.API.Resource(i.resource), fieldManager, u.object, u.status)
+	s.metrics.countStatus(u.kind, err)
+	if err == nil && u.event != (event{}) {
+		on := &corev1.ObjectReference{
+			APIVersion: u.object.GetAPIVersion(),
+			Kind:       u.object.GetKind(),
+			Namespace:  u.object.GetNamespace(),
+			Name:       u.object.GetName(),
+			UID:        u.object.GetUID(),
+		}
+		s.RecordEvent(on, u.event.Warning, u.event.Reason, brief.Clip(u.event.Message, maxEvent, "..."))
 	}
 	return err
 }

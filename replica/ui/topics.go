@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/lookupspb"
@@ -46,11 +47,9 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 	case "health":
 		return streamed(a, livepb.Live_WatchHealth_FullMethodName, &livepb.HealthRequest{}, &livepb.HealthList{}, parameters, 0)
 	case "problems":
-		current, err := streamed(a, livepb.Live_WatchProblems_FullMethodName, &livepb.ProblemsRequest{}, &livepb.Problems{}, parameters, 0)
-		return orOlder(current, olderProblems(a)), err
+		return streamed(a, livepb.Live_WatchProblems_FullMethodName, &livepb.ProblemsRequest{}, &livepb.Problems{}, parameters, 0)
 	case "audit":
-		current, err := streamed(a, livepb.Live_WatchAudit_FullMethodName, &livepb.AuditRequest{}, &livepb.Audit{}, parameters, 0)
-		return orOlder(current, olderAudit(a)), err
+		return streamed(a, livepb.Live_WatchAudit_FullMethodName, &livepb.AuditRequest{}, &livepb.Audit{}, parameters, 0)
 	case "ingress":
 		return streamed(a, livepb.Live_WatchIngress_FullMethodName, &livepb.IngressRequest{}, &livepb.Ingress{}, parameters, 0)
 	case "coverage":
@@ -68,8 +67,7 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 	case "history":
 		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
 	case "whatif":
-		request := &whatifpb.AnalyzeRequest{AcceptUnknown: true}
-		return polled(a, whatifpb.WhatIf_Analyze_FullMethodName, request, &whatifpb.Analysis{}, parameters, 5*time.Second)
+		return analyses(a, parameters)
 	case "ca":
 		return polled(a, pb.Operator_CAStatus_FullMethodName, &pb.CAStatusRequest{}, &pb.CAStatusResponse{}, parameters, time.Second)
 	case "report":
@@ -91,9 +89,6 @@ func topPause(parameters []byte) time.Duration {
 
 // encode returns the JSON that the browser gets.
 func encode(m proto.Message) ([]byte, error) {
-	if service, ok := m.(*livepb.Service); ok {
-		withoutValues(service)
-	}
 	options := protojson.MarshalOptions{EmitDefaultValues: true}
 	data, err := options.Marshal(m)
 	if err != nil || !plainerror.MayHave(string(data)) {
@@ -157,6 +152,24 @@ func polled(a *agent, method string, request, response proto.Message, parameters
 			return nil, err
 		}
 		return encode(response)
+	}), protojson.Unmarshal(parameters, request)
+}
+
+// analyses returns the source of the verdicts of what-if.
+func analyses(a *agent, parameters []byte) (source, error) {
+	request := &whatifpb.AnalyzeRequest{}
+	return repeat(5*time.Second, func(ctx context.Context) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		var analysis *whatifpb.Analysis
+		err := a.use(ctx, func(conn Conn) (err error) {
+			analysis, err = whatif.Ask(ctx, conn, request)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		return encode(analysis)
 	}), protojson.Unmarshal(parameters, request)
 }
 

@@ -61,8 +61,6 @@ func trafficOf(rates *Rates) health.Traffic {
 		RefusedConnections:  c.refusedConnections,
 		ProxylessRequests:   c.proxylessRequests,
 		ProxylessErrors:     c.proxylessErrors,
-		Tries:               c.tries,
-		FailedTries:         c.failedTries,
 	}
 	if rates.Counted > 0 { // the periods of regions differ
 		t.Period = time.Duration(float64(rates.Counted) / (rates.Requests + rates.Connections) * float64(time.Second))
@@ -74,7 +72,7 @@ func trafficOf(rates *Rates) health.Traffic {
 }
 
 // PlaintextCalls returns the calls that Envoys have made in plaintext, and which reports are missing.
-func (x *Exchange) PlaintextCalls() (calls []*livepb.PlaintextCall, gaps []string) {
+func (x *Service) PlaintextCalls() (calls []*livepb.PlaintextCall, gaps []string) {
 	for edge, rates := range x.Store.Plaintext() {
 		if edge.Kind == signals.External { // calls to the outside never use mTLS
 			continue

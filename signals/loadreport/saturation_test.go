@@ -125,13 +125,9 @@ func TestUnknownSaturationIsNeverZero(t *testing.T) {
 			expect(name, "open requests", proxyless)
 			expect(name, "open requests", func() {
 				envoy()
-				n.inProgress("west-1", "web", signals.Saturation{Outdated: 1})
+				n.inProgress("west-1", "web", signals.Saturation{Unreported: 1})
 			})
 		}
-		n.downgrade("west-0")
-		n.downgrade("west-1")
-		expect("west-0", "nothing", proxyless)
-		expect("east-0", "nothing", proxyless)
 	})
 }
 

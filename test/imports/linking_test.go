@@ -12,16 +12,16 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 	// Every typed client imports the scheme, and with it all API groups.
 	{"the Kubernetes clientset", "k8s.io/client-go/kubernetes/scheme", `
 		cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/service deploy docs
-		ingress/kubefeed ingress/provisioner install install/keeping install/probe kube kube/attest kube/crdsync kube/exports
+		ingress/kubefeed ingress/provisioner install install/keeping install/probe kube kube/attest kube/exports
 		kube/imports kube/laptop kube/pod kube/podrecovery kube/podsigner kube/podzones mesh/cni mesh/localsource mesh/podpatch
-		replica replica/admission replica/inpod replica/intents replica/kubecluster replica/kubesync replica/objectsync
+		replica replica/admission replica/inpod replica/kubecluster replica/kubesync replica/objectsync
 		signals/health
 	`},
 	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `
-		bootstrap cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/demo
+		cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/demo
 		cmd/federator/internal/identity cmd/federator/internal/podagent cmd/federator/internal/service deploy docs
 		ingress/edgefilters ingress/ingressxds ingress/ratelimit machine/mesh machine/workloadapi mesh/eastwest/eastwestxds
-		mesh/egressxds mesh/sidecarxds replica replica/inpod replica/xds replica/xdsserver signals/health telemetry/cause
+		mesh/egressxds mesh/sidecarxds replica replica/inpod replica/xdsserver signals/health telemetry/cause
 		telemetry/envoystats telemetry/lrs telemetry/tap telemetry/taprelay test/internal/transparency xds/ir xds/relay
 		xds/translate xds/translate/grpc
 	`},

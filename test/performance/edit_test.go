@@ -9,14 +9,14 @@ import (
 	"github.com/federator/federator/test/performance/result"
 )
 
-// editByCommand edits a service that is not in the services file with "services apply", and
+// editByCommand edits a service that is not in the services file with "apply", and
 // returns the time until DNS answers.
 func (a *Agent) editByCommand() time.Duration {
 	i := a.Services.Count
 	a.Services.Edit(i)
 	path := a.Fleet.Write(region+"/applied.yaml", a.Services.Document(i, i+1))
 	began := time.Now()
-	a.CLI("services", "apply", "-f", path).OK(a.Fleet)
+	a.CLI("apply", "-f", path).OK(a.Fleet)
 	return a.AwaitService(i).Sub(began)
 }
 
@@ -29,6 +29,29 @@ func (a *Agent) editByCall() time.Duration {
 	return a.AwaitService(i).Sub(began)
 }
 
+// An edit parses the whole file, so its time grows with the file. Only the size of 20,000 endpoints has a target.
+func TestPerformanceFileEdit(t *testing.T) {
+	result.Require(t)
+	small := StartAgent(t, WithEndpoints(baselineEndpoints))
+	rounds := result.Size(11, 1)
+	for _, size := range []struct {
+		endpoints int
+		max       float64
+	}{{endpoints: largeEndpoints() / 100}, {endpoints: largeEndpoints() / 10, max: 0.5}, {endpoints: largeEndpoints()}} {
+		large := StartAgent(t, WithEndpoints(size.endpoints))
+		large.AwaitIdle(result.Size(2*time.Second, 100*time.Millisecond))
+		value, baseline := interleave(rounds, large, small, func(a *Agent, round int) time.Duration {
+			defer a.AwaitIdle(result.Size(time.Second, 100*time.Millisecond))
+			return a.editFile(round * a.Services.Count / rounds)
+		})
+		large.Stop()
+		result.Record(t, result.Row{
+			Table: "changes", What: "One edit in the services file until DNS answers, among " + result.Thousands(size.endpoints) + " endpoints",
+			Unit: result.Seconds, Value: value, Baseline: baseline, BaselineName: "100 endpoints", Max: size.max,
+		})
+	}
+}
+
 func TestPerformanceEdit(t *testing.T) {
 	result.Require(t)
 	large, small := StartAgent(t, WithEndpoints(largeEndpoints())), StartAgent(t, WithEndpoints(baselineEndpoints))
@@ -38,9 +61,8 @@ func TestPerformanceEdit(t *testing.T) {
 		name, what string
 		edit       func(a *Agent, round int) time.Duration
 	}{
-		{"file", "in the services file", func(a *Agent, round int) time.Duration { return a.editFile(round * a.Services.Count / rounds) }},
-		{"command", "by `services apply`", func(a *Agent, _ int) time.Duration { return a.editByCommand() }},
-		{"call", "by the API call of `services apply`", func(a *Agent, _ int) time.Duration { return a.editByCall() }},
+		{"command", "by `apply`", func(a *Agent, _ int) time.Duration { return a.editByCommand() }},
+		{"call", "by the API call of `apply`", func(a *Agent, _ int) time.Duration { return a.editByCall() }},
 	} {
 		wait := large.ProfileCPU("edit-"+method.name, 10*time.Second)
 		value, baseline := interleave(rounds, large, small, func(a *Agent, round int) time.Duration {

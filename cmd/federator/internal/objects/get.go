@@ -11,13 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
-	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/kinds"
-	"github.com/federator/federator/peering/rpc"
 )
 
 // nameFormat is the value of --output that prints only names.
@@ -39,7 +36,8 @@ only with --from-clusters.
 With -o name, print only KIND/NAME of each object, as "federator delete" accepts it.
 
 "get services", "get endpoints SERVICE" and "get regions" are the same as "federator services",
-"federator endpoints" and "federator region list".
+"federator endpoints" and "federator region list". "get service NAMESPACE/NAME" shows the ports,
+DNS names, policy and clusters of one service.
 
 ` + c.kindsHelp(),
 		Example:     "  federator get policies\n  federator get policy shop/checkout -o yaml\n  federator get all -o yaml > objects.yaml",
@@ -120,14 +118,6 @@ func (c commands) fetch(ctx context.Context, agent kindspb.ObjectsClient, wanted
 		request := &kindspb.ListRequest{Kind: w.Kind.Name, Name: w.Name, Cluster: w.Cluster, Consistent: consistent, FromClusters: fromClusters}
 		for more := true; more; more = request.GetAfter() != "" {
 			page, err := agent.List(ctx, request)
-			oldAgentLacksKind := len(wanted) > 1 && rpc.Reason(err) == "UNKNOWN_KIND" // not fatal for "get all"
-			if oldAgentLacksKind && w.Kind.Name == rollout.KindActiveBackend {
-				fmt.Fprintln(c.Err, "warning: the agent is too old to list the results of rollouts; another federation would start them all again")
-				break
-			}
-			if oldAgentLacksKind && w.Kind.Protocol == traffic.IngressProtocol {
-				break // a Gateway kind, of which no object can be written while such an agent runs
-			}
 			if err != nil {
 				return nil, err
 			}

@@ -35,7 +35,7 @@ shop/web  west  20.0        1.0       5.0%        12.0ms
 
 3 rows with fewer requests are not shown.
 Callers are named only for region west. Connect to another region to see its callers.
-Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentiles, status classes or TLS.
+Proxyless gRPC clients report no percentiles, status classes or TLS.
 Not included: replica b does not answer
 Not included: region south is old
 `
@@ -60,7 +60,7 @@ func TestTopShowsGoldenSignalsWithin120Columns(t *testing.T) {
 	}
 	answer := &loadpb.TopResponse{
 		Dropped: []*loadpb.Dropped{{Region: "south", PerSecond: 12}},
-		Gaps:    []*loadpb.Gap{{Region: "north", Reason: "is old", Partial: true}},
+		Gaps:    []*loadpb.Gap{{Region: "north", Reason: "does not answer"}},
 		Rows: []*loadpb.TopRow{
 			measured(key("shop/checkout", "federated", "frontend"), &loadpb.Encryption{EncryptedPercent: 99.99, PlaintextPercent: 0.01}),
 			measured(key("shop/checkout", "local", "frontend"), &loadpb.Encryption{PlaintextPercent: 100}),
@@ -75,9 +75,9 @@ func TestTopShowsGoldenSignalsWithin120Columns(t *testing.T) {
 SERVICE  CALLER         FROM        TO          OPEN  CONNECTS/S  FAILURES/S  SENT/S  RECEIVED/S  TLS
 shop/db  shop/checkout  eu-central  eu-central  8.0   2.0         0.5         1.0kB   25MB        all
 
-Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentiles, status classes or TLS.
+Proxyless gRPC clients report no percentiles, status classes or TLS.
 Not included: region south dropped 12.0 requests and connections a second at its limits, for any service
-Only load reports are included: region north is old
+Not included: region north does not answer
 `
 	// 99.99 % of TLS must not be rounded to "all", and traffic of unknown encryption is ignored.
 	for _, test := range []struct {

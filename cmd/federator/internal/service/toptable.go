@@ -225,10 +225,8 @@ func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 		v.showSaturation(p, r)
 	case len(r.GetRows()) > 0:
 		v.showRows(p, r)
-	case r.GetEmpty() != nil:
+	default:
 		p.Line("%s", strings.ReplaceAll(r.GetEmpty().GetMessage(), ". ", ".\n"))
-	default: // an older agent does not say why there are no rows
-		p.Line("No matching requests were reported. Only gRPC and Envoy clients report; see \"federator xds clients\".")
 	}
 	for _, note := range v.closingNotes(r) {
 		p.Line("%s", note)
@@ -242,11 +240,7 @@ func (v topView) show(p *output.Printer, r *loadpb.TopResponse) {
 		if gap.GetReplica() != "" {
 			source = "replica " + gap.GetReplica()
 		}
-		if gap.GetPartial() {
-			p.Line("Only load reports are included: %s %s", source, gap.GetReason())
-		} else {
-			p.Line("Not included: %s %s", source, gap.GetReason())
-		}
+		p.Line("Not included: %s %s", source, gap.GetReason())
 	}
 }
 
@@ -293,9 +287,9 @@ func (v topView) showRows(p *output.Printer, r *loadpb.TopResponse) {
 	if r.GetLoadReportsOnly() {
 		notes = append(notes, "Only load reports know zones. They count each retry, and have no percentiles, status classes or TLS.")
 	} else if anyPartialStatuses {
-		notes = append(notes, "Percentiles, status classes and TLS leave out proxyless gRPC clients, and Envoys with an older bootstrap.")
+		notes = append(notes, "Percentiles, status classes and TLS leave out proxyless gRPC clients.")
 	} else if anyWithoutStatuses {
-		notes = append(notes, "Proxyless gRPC clients, and Envoys with an older bootstrap, report no percentiles, status classes or TLS.")
+		notes = append(notes, "Proxyless gRPC clients report no percentiles, status classes or TLS.")
 	}
 	if len(notes)+len(v.closingNotes(r))+len(r.GetGaps())+len(r.GetDropped()) > 0 {
 		p.Gap()
