@@ -19,7 +19,7 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/failover/drillrun/calljudge"
 	"github.com/federator/federator/federation/ca/provenance"
-	"github.com/federator/federator/federation/pauses"
+	"github.com/federator/federator/federation/selfcheck"
 	"github.com/federator/federator/ingress/ingresscheck"
 	"github.com/federator/federator/ingress/zonerecords"
 	"github.com/federator/federator/kinds/bundle"
@@ -69,7 +69,7 @@ func specTypes() map[catalog.ObjectKind]reflect.Type {
 		"provenance":           reflect.TypeFor[map[string]provenance.Chain](),
 		"regiontrust":          reflect.TypeFor[catalog.RegionTrust](),
 		"removal":              reflect.TypeFor[catalog.Removal](),
-		"replicapauses":        reflect.TypeFor[pauses.Summary](),
+		"replicapauses":        reflect.TypeFor[selfcheck.Pauses](),
 		"rollout-ballot":       reflect.TypeFor[canary.Ballot](),
 		"rollout-run":          reflect.TypeFor[canary.Rollout](),
 		"scoped-evacuation":    reflect.TypeFor[catalog.ScopedEvacuation](),
@@ -116,7 +116,7 @@ func checkSpecs(t *testing.T, objects []*catalog.Object) {
 }
 
 // declaredKind matches the constants of the kinds that replicas write themselves.
-var declaredKind = regexp.MustCompile(`\bObjectKind = "([-a-z]+)"`)
+var declaredKind = regexp.MustCompile(`ObjectKind = "([-a-z]+)"`)
 
 func TestNewestFixtureHasEveryKind(t *testing.T) {
 	kinds := slices.Collect(maps.Keys(specTypes()))
