@@ -6,5 +6,5 @@
 //     outside tells a team's own DNS provider which regions should take its users.
 //   - Predict: whatif says what the loss of a place would do, from the calls that demand measures. connprobe tries real connections.
 //
-// Drills and rollouts share alarms, which abort them, and reportpage, the style of their reports.
+// Drills and rollouts share alarms, which abort them, and reportpage, the frame of their HTML reports.
 package failover

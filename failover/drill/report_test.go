@@ -345,7 +345,9 @@ func TestChartsOfAShortDrillShowTheDrill(t *testing.T) {
 	if shown < drill || shown > drill*4/3 {
 		t.Errorf("expected charts of a drill of %s, and a little around it, found %s", drill, shown)
 	}
-	for _, c := range r.view().Answers {
+	page, timeAxis := r.forPage()
+	classes, _ := palette(page)
+	for _, c := range page.answersCharts(timeAxis, classes) {
 		if len(c.Shares) != 3 {
 			t.Errorf("%s: expected the shares of three regions, found %d", c.ID, len(c.Shares))
 		}

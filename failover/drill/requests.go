@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drillrun/calljudge"
+	"github.com/federator/federator/failover/reportpage"
 )
 
 const (
@@ -60,9 +61,9 @@ func (r *Report) describeRequests() string {
 	return fmt.Sprintf("%s, %d went to %s, %d of them late", text, t.Requests.Scope, r.Scope, t.LateRequests)
 }
 
-func (r *Report) requestTile() tile {
+func (r *Report) requestTile() reportpage.Tile {
 	t := r.Totals
-	return tile{Value: formatNumber(float64(t.Requests.Total)), Label: "xDS requests",
+	return reportpage.Tile{Value: formatNumber(float64(t.Requests.Total)), Label: "xDS requests",
 		Note: formatNumber(float64(t.Requests.Errors)) + " errors, " + formatNumber(float64(t.LateRequests)) + " late"}
 }
 

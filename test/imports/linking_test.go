@@ -77,3 +77,13 @@ func linkedByTests(t *testing.T) map[string]map[string]bool {
 	}
 	return linked
 }
+
+// A template calls methods by name. If the program can execute one, the linker keeps every exported method, which is a quarter of it.
+func TestTheProductUsesNoTemplates(t *testing.T) {
+	for _, p := range list(t, "ImportPath,Imports", "-deps", "./cmd/federator") {
+		usesTemplates := slices.Contains(p.Imports, "text/template") || slices.Contains(p.Imports, "html/template")
+		if usesTemplates && strings.HasPrefix(p.ImportPath, module) {
+			t.Errorf("%s imports a package of templates; build the text with fmt, or a page with gomponents", p.ImportPath)
+		}
+	}
+}

@@ -115,7 +115,8 @@ func (b builder) write(ctx context.Context, out string) (v1.Hash, error) {
 func (b builder) compile(ctx context.Context, arch, binary string) error {
 	ldflags := "-ldflags=-s -w -buildid= -X github.com/federator/federator/internal/version.commit=" + b.commit()
 	ldflags += " -X github.com/federator/federator/internal/version.image=" + os.Getenv("FEDERATOR_RELEASE_IMAGE") // from tools/publish
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", ldflags, "-o", binary, "./cmd/federator")
+	// With grpcnotrace, no template is executed, so the linker can drop unused methods.
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", ldflags, "-o", binary, "./cmd/federator")
 	cmd.Dir = b.source
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off")
 	if text, err := cmd.CombinedOutput(); err != nil {

@@ -60,8 +60,9 @@ type manifest struct {
 // stored is a layout that was read from its tar.
 type stored struct {
 	*testing.T
-	files   map[string][]byte
-	modules int // that the program has at least
+	files    map[string][]byte
+	modules  int  // that the program has at least
+	prebuilt bool // the builder has not compiled the program
 }
 
 // blob returns what a descriptor describes, after checking that it does.
@@ -170,7 +171,7 @@ func checkImage(t *testing.T, b builder, modules int) {
 		}
 	})
 	files, _ := entries(t, bytes.NewReader(one))
-	s := stored{t, files, modules}
+	s := stored{t, files, modules, b.prebuilt != ""}
 	top := s.read(files["index.json"])
 	if !strings.Contains(string(files["oci-layout"]), "1.0.0") || len(top.Manifests) != 1+len(arches) {
 		t.Fatalf("expected an image and an SBOM for each architecture in a layout, found %s", files["index.json"])
@@ -245,7 +246,7 @@ func (s stored) image(d v1.Descriptor, arch string, all []v1.Descriptor, beside 
 	if setting(info, "GOARCH") != arch || setting(info, "CGO_ENABLED") != "0" || setting(info, "-trimpath") != "true" {
 		s.Errorf("expected a static binary for %s, found the settings %v", arch, info.Settings)
 	}
-	if program, err := elf.NewFile(bytes.NewReader(files["federator"])); err != nil || program.Section(".symtab") != nil {
+	if program, err := elf.NewFile(bytes.NewReader(files["federator"])); err != nil || !s.prebuilt && program.Section(".symtab") != nil {
 		s.Errorf("expected a stripped binary: %v", err)
 	}
 	s.sbom(d, all, files["federator"], beside+"-"+arch+".spdx.json")

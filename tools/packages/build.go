@@ -91,7 +91,8 @@ func (b *builder) compile(ctx context.Context, goos, arch string) (string, error
 	env := []string{"CGO_ENABLED=0", "GOOS=" + goos, "GOARCH=" + arch, "GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off"}
 	ldflags := "-ldflags=-s -w -X github.com/federator/federator/internal/version.commit=" + b.commit
 	ldflags += " -X github.com/federator/federator/internal/version.image=" + os.Getenv("FEDERATOR_RELEASE_IMAGE") // from tools/publish
-	_, err := output(ctx, b.source, env, "go", "build", "-trimpath", ldflags, "-o", program, "./cmd/federator")
+	// With grpcnotrace, no template is executed, so the linker can drop unused methods.
+	_, err := output(ctx, b.source, env, "go", "build", "-trimpath", "-tags=grpcnotrace", ldflags, "-o", program, "./cmd/federator")
 	return program, err
 }
 

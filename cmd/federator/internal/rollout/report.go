@@ -3,23 +3,20 @@ package rollout
 import (
 	"bytes"
 	"cmp"
-	_ "embed" // for the page
 	"fmt"
-	"html/template"
 	"io"
 	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
 
 	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/failover/reportpage"
 )
-
-//go:embed page.html
-var page string
 
 func (a *app) reportCmd() *cobra.Command {
 	var file string
@@ -115,20 +112,59 @@ func writeReport(w io.Writer, s canary.Status, format string) error {
 	return p.End()
 }
 
-// writeHTML writes a self-contained page without scripts. The template escapes all text.
+// writeHTML writes the report as a self-contained page.
 func writeHTML(w io.Writer, s canary.Status, rows []stepRow) error {
-	classes := map[string]string{"finished": "passed", "passed": "passed", "failed": "failed", "rolled-back": "failed", "refused": "failed"}
-	cssClass := func(stateOrVerdict any) string { return cmp.Or(classes[fmt.Sprint(stateOrVerdict)], "open") }
-	t, err := template.New("report").Funcs(template.FuncMap{"class": cssClass}).Parse(page + reportpage.Style)
-	if err != nil {
-		return err
+	cell := reportpage.Cell
+	var steps, events g.Group
+	for _, r := range rows {
+		meter := h.Meter(h.Max("100"), h.Value(fmt.Sprint(r.Percent)), h.Aria("hidden", "true"))
+		steps = append(steps, h.Tr(
+			cell("", r.Number), reportpage.RowHeader(r.Region), h.Td(h.Class("time"), meter, g.Textf(" %v %%", r.Percent)),
+			cell("n", r.Began), cell("n", r.Evidence.Canary.Requests), cell("n", r.Errors), cell("n", r.StableErrors),
+			cell("n", r.Latency), cell("n", r.StableLatency), cell("n", fmt.Sprintf("%d/%d", r.Evidence.Healthy, r.Evidence.Endpoints)),
+			reportpage.Pill(classOf(string(r.Result)), string(r.Result)),
+		))
 	}
-	var log [][3]string
+	if len(steps) == 0 {
+		steps = g.Group{h.Tr(h.Td(h.ColSpan("11"), g.Text("No region has begun a step.")))}
+	}
 	for _, e := range progress(s) {
-		log = append(log, [3]string{sinceStart(s, e.at), e.region, e.text})
+		events = append(events, h.Tr(cell("time n", sinceStart(s, e.at)), reportpage.RowHeader(e.region), cell("what", e.text)))
 	}
-	return t.Execute(w, map[string]any{
-		"Status": s, "Title": "Rollout of " + describe(&s.Rollout), "Outcome": outcome(s),
-		"Facts": append(facts(s), notes(s, rows)...), "Rows": rows, "Log": log,
-	})
+	stepColumns := []string{
+		"Step", "Region", "Share", "#Began", "#Requests", "#Errors", "#Stable errors", "#Latency", "#Stable latency", "#Healthy", "Verdict",
+	}
+	return reportpage.Page{
+		Kind:         "rollout",
+		Title:        "Rollout of " + describe(&s.Rollout),
+		Verdict:      string(s.State),
+		VerdictClass: classOf(string(s.State)),
+		Why:          []string{outcome(s)},
+		Tiles:        costTiles(s),
+		Sections: []g.Node{
+			reportpage.Table("steps", "Evidence by step and region",
+				"What each region’s xDS clients reported. Error rates weigh all callers equally.", stepColumns, steps),
+			reportpage.Facts("Rollout settings", append(facts(s), notes(s, rows)...)),
+			reportpage.Table("events", "What happened", "", []string{"#After start", "Region", "What"}, events),
+		},
+		Footer: "Each time comes from the clock of the region that recorded it.",
+	}.Write(w)
+}
+
+// classOf returns the CSS class of a state or a verdict.
+func classOf(stateOrVerdict string) string {
+	classes := map[string]string{"finished": "passed", "passed": "passed", "failed": "failed", "rolled-back": "failed", "refused": "failed"}
+	return cmp.Or(classes[stateOrVerdict], "open")
+}
+
+func costTiles(s canary.Status) []reportpage.Tile {
+	extra := reportpage.Tile{Value: fmt.Sprint(s.Cost.ExtraErrors), Label: "extra errors", Note: "beyond the stable version’s error rate"}
+	if classOf(string(s.State)) == "failed" {
+		extra.Class = "bad"
+	}
+	return []reportpage.Tile{
+		{Value: fmt.Sprint(s.Cost.Requests), Label: "requests", Note: "went to the new version during the steps"},
+		{Value: fmt.Sprint(s.Cost.Errors), Label: "errors", Note: "among those requests"},
+		extra,
+	}
 }
