@@ -109,10 +109,7 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 
 func TestEveryLinkInTheProgramLeadsSomewhere(t *testing.T) {
 	targets := strings.Split(strings.TrimSpace(page(t, "testdata/released-links.txt")), "\n")[1:]
-	program := page(t, "../deploy/monitoring/rules.yaml")
-	for _, dir := range []string{"cmd", "deploy", "federation", "internal", "kube", "peering", "source"} {
-		program += sources(t, "../"+dir)
-	}
+	program := page(t, "../deploy/monitoring/rules.yaml") + productSources(t)
 	for _, m := range regexp.MustCompile(`\bdocs/([a-z-]+\.md(?:#[a-z0-9-]+)?)`).FindAllStringSubmatch(program, -1) {
 		targets = append(targets, m[1])
 	}

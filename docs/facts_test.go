@@ -29,7 +29,7 @@ func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
 
 // What operators read in a log they look for in the manual.
 func TestMessagesThatTheRunbooksQuoteAreThoseOfTheProgram(t *testing.T) {
-	program := sources(t, "../replica") + sources(t, "../identity") + sources(t, "../internal") + sources(t, "../source")
+	program := productSources(t)
 	text := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page(t, "operations.md"), "")
 	quoted := regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1)
 	if len(quoted) < 5 {
@@ -61,4 +61,19 @@ func sources(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	return all.String()
+}
+
+// productSources returns the Go source of the program.
+func productSources(t *testing.T) (all string) {
+	t.Helper()
+	entries, err := os.ReadDir("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if e.IsDir() && !slices.Contains([]string{".git", "bin", "docs", "test", "tools"}, e.Name()) {
+			all += sources(t, "../"+e.Name())
+		}
+	}
+	return all
 }

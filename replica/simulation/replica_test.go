@@ -32,7 +32,7 @@ const (
 
 func regionName(index int) string { return fmt.Sprintf("region-%03d", index) }
 
-// replica is the only replica of a region. It connects the components as package federation does.
+// replica is the only replica of a region. It connects the components as package replica does.
 type replica struct {
 	*host
 	self     catalog.Replica

@@ -9,7 +9,6 @@ import (
 	"github.com/federator/federator/deploy"
 )
 
-// The fields of these objects are among the exported names, in kube/api.
 func TestObjectsOfKubernetesStay(t *testing.T) {
 	text, err := deploy.Definitions()
 	if err != nil {

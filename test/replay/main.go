@@ -30,7 +30,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.dir, "dir", "bin/replay", "the directory for the test binary, the logs and the lists of packets")
-	flag.StringVar(&o.test, "run", "^TestEmergencies$", "the test of package federation")
+	flag.StringVar(&o.test, "run", "^TestEmergencies$", "the test of package replica")
 	flag.Uint64Var(&o.seed, "seed", 1, "the first seed")
 	flag.Uint64Var(&o.seeds, "seeds", 1, "how many seeds to play")
 	flag.IntVar(&o.runs, "runs", 1, "how often to play each seed; the runs must send the same packets")
@@ -72,7 +72,7 @@ func run(ctx context.Context, o options) (err error) {
 	return nil
 }
 
-// build compiles the tests of package federation with the overlay, and returns the binary.
+// build compiles the tests of package replica with the overlay, and returns the binary.
 func build(ctx context.Context, dir string) (string, error) {
 	output, err := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOVERSION").Output()
 	if err != nil {
@@ -129,7 +129,7 @@ func (o options) play(ctx context.Context, binary string, seed uint64, name stri
 	}
 	args := append([]string{"-test.v", "-test.timeout=2h", "-test.run", o.test, "-seeds=1"}, o.testFlags...)
 	test := exec.CommandContext(ctx, binary, args...)
-	test.Dir = "federation"
+	test.Dir = "replica"
 	test.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=off", "FEDERATOR_SUITES=long",
 		fmt.Sprint("FEDERATOR_SEED=", seed), "FEDERATOR_PACKETS="+name+".packets")
 	log, failure := test.CombinedOutput()

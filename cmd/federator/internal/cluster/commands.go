@@ -1,5 +1,5 @@
 // Package cluster implements the commands that install federator in Kubernetes clusters, join
-// clusters and replicas to a federation, and export Services. The work is done in package link.
+// clusters and replicas to a federation, and export Services. The work is done in package install.
 package cluster
 
 import (
