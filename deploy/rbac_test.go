@@ -3,7 +3,6 @@ package deploy
 import (
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -48,7 +47,7 @@ func needs(t *testing.T, dir string) map[need]string {
 	t.Helper()
 	out := map[need]string{}
 	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
-		if d != nil && d.IsDir() && (path == "laptop" || path == "link") {
+		if d != nil && d.IsDir() && slices.Contains([]string{"connectiontest", "installed", "laptop", "podrecovery"}, path) {
 			return fs.SkipDir // an operator runs these, with rights of their own
 		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
@@ -99,8 +98,6 @@ func used(t *testing.T) map[need]string {
 	for _, n := range []need{{"", "events", "create"}, {"", "events", "patch"}, {leases, "leases", "create"}, {leases, "leases", "get"}, {leases, "leases", "update"}} {
 		out[n] = "client-go"
 	}
-	maps.Copy(out, needs(t, "../kube/podsigner"))
-	maps.Copy(out, needs(t, "../kube/podzones"))
 	for resource, verbs := range map[string]string{"podcertificaterequests": "watch", "podcertificaterequests/status": "update", "clustertrustbundles": "watch create patch", "signers": "sign attest"} {
 		for verb := range strings.FieldsSeq(verbs) {
 			out[need{"certificates.k8s.io", resource, verb}] = "the dynamic client of kube/podsigner"

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
@@ -84,12 +82,8 @@ func (s *service) askRegion(ctx context.Context, region, only string) (reports [
 	if s.members.Catalog.Conditions().Reach[region] == catalog.Reachable {
 		replicas = membership.Distinct(s.members.Of(region))
 	}
-	why := "its replicas do not answer"
 	for _, replica := range replicas {
 		report, err := s.ask(ctx, replica, &connprobepb.TryRequest{Service: only, OnlyOwnDns: len(reports) > 0})
-		if status.Code(err) == codes.Unimplemented {
-			why = "it runs a release that cannot probe"
-		}
 		if err == nil {
 			reports = append(reports, report)
 		}
@@ -98,7 +92,7 @@ func (s *service) askRegion(ctx context.Context, region, only string) (reports [
 		}
 	}
 	if len(reports) == 0 {
-		return []*connprobepb.Report{{Gaps: []string{fmt.Sprintf("%s from %s, because %s", nothingTried, region, why)}}}
+		return []*connprobepb.Report{{Gaps: []string{fmt.Sprintf("%s from %s, because its replicas do not answer", nothingTried, region)}}}
 	}
 	return reports
 }

@@ -52,9 +52,6 @@ func (s *Leadership) Transfer(ctx context.Context, req *regionpb.TransferRequest
 			return regionpb.NewLeadershipClient(c).HandOver(ctx, req)
 		})
 	}
-	if status.Code(err) == codes.Unimplemented {
-		return nil, unmet("the leader runs release 0.5 or earlier; stop its agent, which transfers the leadership")
-	}
 	if err != nil || out.GetLeader() == out.GetPreviousLeader() {
 		return out, err
 	}

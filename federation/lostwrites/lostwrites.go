@@ -160,8 +160,7 @@ func (t *Tracker) judge(ctx context.Context) error {
 	for _, r := range batch {
 		mayWait := !r.isSurelyLost() && (now.Sub(r.At) < waitForRegions || time.Since(t.Started) < waitAfterStart)
 		switch {
-		// Record no loss if a region has edited the write, or might have done so but runs a release that cannot say.
-		case answers.edited[r.id()], answers.outdated && !r.isSurelyLost():
+		case answers.edited[r.id()]: // a region has edited the write, so it is not lost
 		case !slices.Contains(known, r.winner.Version.Region) && mayWait:
 			// The winning region joined while this region was cut off from the authority region, and so was not asked.
 			errs = []error{fmt.Errorf("region %s is not known yet", r.winner.Version.Region)}
@@ -187,9 +186,8 @@ type answers struct {
 	edited, forgotten map[write]bool
 	// answered has the regions that have answered, and the local one.
 	answered map[string]bool
-	// outdated is set if a region runs a release that cannot answer, and err if one is unreachable.
-	outdated bool
-	err      error
+	// err is set if a region is unreachable.
+	err error
 }
 
 // askRegions asks all other regions. One that is not among the known ones, and that an answer names, counts as unreachable.
@@ -211,9 +209,7 @@ func (t *Tracker) askRegions(ctx context.Context, replaced []replacedWrite, know
 			mu.Lock()
 			defer mu.Unlock()
 			all.answered[region] = err == nil
-			if status.Code(err) == codes.Unimplemented {
-				all.outdated = true
-			} else if err != nil {
+			if err != nil {
 				failed[region] = true
 			}
 			for _, named := range answer.GetRegions() {

@@ -31,7 +31,6 @@ const (
 
 	// repeatedly is the suffix of an action that asks for a [series] of it.
 	repeatedly      = "-repeatedly"
-	unknownAction   = "unknown action"
 	notClustersetIP = "instead of the clusterset IP"
 )
 
@@ -94,7 +93,7 @@ func Try(ctx context.Context, action, host, want string) error {
 	case BeRefused:
 		return beRefused(ctx, net.JoinHostPort(host, strconv.Itoa(servicePort)), want)
 	}
-	return fmt.Errorf("%s %q", unknownAction, action)
+	return fmt.Errorf("unknown action %q", action)
 }
 
 // wrongAnswer is an HTTP response other than the word.

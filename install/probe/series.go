@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -66,18 +65,11 @@ func verify(ctx context.Context, action string, ask func(action string) error) e
 	if err := retry(ctx, func() error { return ask(action) }); err != nil {
 		return err
 	}
-	askSeries := func() error {
-		err := ask(action + repeatedly)
-		if err != nil && strings.HasPrefix(err.Error(), unknownAction) { // the pod is of release 0.6.0 or older
-			return series(func() error { return ask(action) })
-		}
-		return err
-	}
-	first := askSeries()
+	first := ask(action + repeatedly)
 	if _, final := errors.AsType[permanent](first); first == nil || final || !wait.For(ctx, settleTime) {
 		return first
 	}
-	second := askSeries()
+	second := ask(action + repeatedly)
 	if second != nil && ctx.Err() != nil { // it was cut short
 		return first
 	}

@@ -3,7 +3,6 @@ package probe
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,40 +25,35 @@ func TestVerifyRemembersFailuresAfterTheFirstSuccess(t *testing.T) {
 		"every other hangs":     {fails: func(n int64, _ time.Duration) bool { return n%2 == 0 }, hangs: true, problem: "attempts failed"},
 		"all fail":              {fails: func(int64, time.Duration) bool { return true }, problem: "refused"},
 	} {
-		for _, oldPod := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, old pod %t", name, oldPod), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-					defer cancel()
-					began := time.Now()
-					var attempts atomic.Int64
-					attempt := func() error {
-						if !test.fails(attempts.Add(1), time.Since(began)) {
-							return nil
-						}
-						if test.hangs {
-							time.Sleep(attemptTimeout)
-						}
-						return errors.New("refused")
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				began := time.Now()
+				var attempts atomic.Int64
+				attempt := func() error {
+					if !test.fails(attempts.Add(1), time.Since(began)) {
+						return nil
 					}
-					err := verify(ctx, Call, func(action string) error {
-						switch {
-						case action == Call:
-							return attempt()
-						case oldPod:
-							return fmt.Errorf("unknown action %q", action)
-						}
-						return series(attempt)
-					})
-					if (err != nil) != (test.problem != "") || err != nil && !strings.Contains(err.Error(), test.problem) {
-						t.Errorf("got %v, want %q", err, test.problem)
+					if test.hangs {
+						time.Sleep(attemptTimeout)
 					}
-					if test.hangs && ctx.Err() != nil {
-						t.Error("the series have outlasted the step")
+					return errors.New("refused")
+				}
+				err := verify(ctx, Call, func(action string) error {
+					if action == Call {
+						return attempt()
 					}
+					return series(attempt)
 				})
+				if (err != nil) != (test.problem != "") || err != nil && !strings.Contains(err.Error(), test.problem) {
+					t.Errorf("got %v, want %q", err, test.problem)
+				}
+				if test.hangs && ctx.Err() != nil {
+					t.Error("the series have outlasted the step")
+				}
 			})
-		}
+		})
 	}
 }
 

@@ -107,7 +107,7 @@ func (r *Recovery) recover(ctx context.Context, survivor *replica, id string) er
 	request := Request{ID: id, Action: Survive}
 	state, err := r.submit(ctx, survivor, request)
 	if err != nil {
-		return fmt.Errorf("%w; a pod of release 0.6 or earlier cannot recover its region, so upgrade its image first", err)
+		return err
 	}
 	err = r.await(ctx, survivor.pod+" to restart", func() (err error) {
 		if state, err = r.submit(ctx, survivor, request); err == nil && !state.Done {

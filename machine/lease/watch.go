@@ -2,7 +2,6 @@ package lease
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -15,8 +14,6 @@ const (
 	// unwatchedPause follows a refusal, or the answer of a replica that cannot be watched.
 	unwatchedPause = 5 * time.Minute
 )
-
-var errUnwatched = errors.New("the replica runs a release that does not report its region's replicas")
 
 // Watch calls config.Learned whenever the region's replicas change, until ctx ends. It is for a machine that registers
 // nothing, and would otherwise hear of new replicas only with its next certificate.
@@ -35,7 +32,7 @@ func Watch(ctx context.Context, config Config) {
 		}
 		c.config.Log.Debug("not watching the replicas", "error", err)
 		pause = wait.Backoff(pause, firstPause, maxWatchPause)
-		if isPermanent(err) || errors.Is(err, errUnwatched) {
+		if isPermanent(err) {
 			pause = unwatchedPause
 		}
 		if !wait.For(ctx, pause+rand.N(pause)) {
@@ -49,9 +46,6 @@ func (c *Client) watch(ctx context.Context, conn *connection) error {
 	abort := func() { _ = conn.NetConn().Close() }
 	defer abort()
 	defer context.AfterFunc(ctx, abort)()
-	if !conn.welcome.Watching {
-		return errUnwatched
-	}
 	for {
 		if err := conn.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
 			return err

@@ -81,7 +81,7 @@ func fetch(ctx context.Context, conn *grpc.ClientConn) (*regionCopy, error) {
 	}
 	first, err := stream.Recv()
 	silence.Stop()
-	if errors.Is(err, io.EOF) || status.Code(err) == codes.Unimplemented {
+	if errors.Is(err, io.EOF) {
 		return nil, nil
 	}
 	if err != nil {

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/serverport"
@@ -101,11 +99,7 @@ func AskAll[T any](
 func (s *Surveyor) askAll(ctx context.Context, exported *catalog.Service, r *plaintextpb.SurveyRequest) Report {
 	own := func(ctx context.Context) (*plaintextpb.SurveyResponse, error) { return s.Survey(ctx, r) }
 	other := func(ctx context.Context, conn *grpc.ClientConn) (*plaintextpb.SurveyResponse, error) {
-		response, err := plaintextpb.NewPlaintextClient(conn).Survey(ctx, r)
-		if status.Code(err) == codes.Unimplemented { // its release serves no sidecars
-			return &plaintextpb.SurveyResponse{}, nil
-		}
-		return response, err
+		return plaintextpb.NewPlaintextClient(conn).Survey(ctx, r)
 	}
 	var replies []reply
 	for _, one := range AskAll(ctx, s, own, other) {

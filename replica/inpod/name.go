@@ -39,10 +39,6 @@ func (r *runner) joinWithName(ctx context.Context, admission pod.Admission, tok 
 		return replica.JoinResult{}, err
 	}
 	result, err := join(kubenames.Qualified(r.Cluster, podName))
-	if errors.Is(err, enroll.ErrIncompatible) { // an earlier release admits one Kubernetes cluster, under the names of its pods
-		result, err = join(podName)
-		return result, r.explainTakenName(err, "upgrade the region's replicas first")
-	}
 	return result, r.explainTakenName(err, "install this one under a cluster name of its own")
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/internal/api/kindspb"
@@ -34,8 +33,6 @@ func merge(replies []membership.Reply[*kindspb.Preview], regions []string, silen
 	for _, r := range replies {
 		who := fmt.Sprintf("replica %s of cluster %s in region %s", r.Replica.Name, r.Replica.Cluster, r.Replica.Region)
 		switch line := fmt.Sprintf("%s did not answer, so its calls are unknown: %.200s", who, status.Convert(r.Err).Message()); {
-		case status.Code(r.Err) == codes.Unimplemented:
-			out.Unknown = append(out.Unknown, who+" runs a release that cannot judge its calls")
 		case r.Err != nil && answered[r.Replica.Cluster]:
 			out.Unknown = append(out.Unknown, line)
 		case r.Err != nil:

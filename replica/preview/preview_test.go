@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/catalog"
@@ -200,16 +198,15 @@ func TestARegionWithoutAnAnswerIsAnObstacle(t *testing.T) {
 		reply("w1", "west", nil, &kindspb.RefusedCall{Caller: "a", PerSecond: 2}, &kindspb.RefusedCall{Caller: "b", Condition: "maybe"}),
 		reply("w2", "west", down),
 		reply("e0", "east", down),
-		reply("o0", "old", status.Error(codes.Unimplemented, "")),
 	}
-	regions := []string{"east", "new", "old", "west"}
+	regions := []string{"east", "new", "west"}
 	merged := merge(replies, regions, true)
 	obstacles := merged.Obstacles()
-	if len(merged.Calls) != 2 || len(merged.Unknown) != 2 || len(obstacles) != 3 ||
+	if len(merged.Calls) != 2 || len(merged.Unknown) != 1 || len(obstacles) != 3 ||
 		!strings.Contains(obstacles[0], "2.00") || !strings.Contains(obstacles[1], "region east") || !strings.Contains(obstacles[2], "region new") {
 		t.Errorf("found %v", merged)
 	}
-	if deleting := merge(replies, regions, false); len(deleting.Obstacles()) != 1 || len(deleting.Unknown) != 4 {
+	if deleting := merge(replies, regions, false); len(deleting.Obstacles()) != 1 || len(deleting.Unknown) != 3 {
 		t.Errorf("for a deletion, found %v", deleting)
 	}
 }

@@ -28,9 +28,8 @@ func (p *Port) reviewSidecars(ctx context.Context) error {
 func (p *Port) findElsewhere(ctx context.Context, keys []string) (ages map[string]time.Duration, complete bool) {
 	answers := askSiblings(ctx, p, presencepb.NewPresenceClient, presencepb.PresenceClient.Find, &presencepb.FindRequest{Keys: keys})
 	ages = map[string]time.Duration{}
-	answering, hasOlderRelease := 1, false // this replica counts too
+	answering := 1 // this replica counts too
 	for _, a := range answers {
-		hasOlderRelease = hasOlderRelease || status.Code(a.Err) == codes.Unimplemented
 		if a.Err == nil {
 			answering++
 		}
@@ -38,11 +37,6 @@ func (p *Port) findElsewhere(ctx context.Context, keys []string) (ages map[strin
 			if least, found := ages[key]; !found || age.AsDuration() < least {
 				ages[key] = age.AsDuration()
 			}
-		}
-	}
-	if hasOlderRelease { // it does not track sidecars, so assume that all are connected to it
-		for _, key := range keys {
-			ages[key] = 0
 		}
 	}
 	return ages, 2*answering > len(answers)+1
