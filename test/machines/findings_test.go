@@ -103,7 +103,7 @@ func TestCheckNamesWhatHasVanished(t *testing.T) {
 		dir := m.SVID("shop/old")
 		bootstrap := w.Admin("west", "xds", "bootstrap", "--envoy", "--svid", dir, "--listen", m.Address()+":15001")
 		envoy := m.Envoy("old", strings.Replace(bootstrap, "federator.bootstrap", "unknown", 1))
-		awaitFinding(w, "west", "bootstrap-refused", "upgrade to 0.7.0 first")
+		awaitFinding(w, "west", "bootstrap-refused", "refuses it, and it keeps its last endpoints")
 		envoy.Kill()
 		other, err := identity.NewRoot("example.org", time.Now())
 		w.Must(err)
