@@ -82,16 +82,6 @@ func (c *Check) Ask(kind CheckKind, d CheckDetail) {
 // Asks returns the real kind of the check, as set by [Check.Ask].
 func (c *Check) Asks() CheckKind { return cmp.Or(c.Detail.Kind, c.Kind) }
 
-// Plain returns the check without the options that require protocol 5, for older releases.
-func (c *Check) Plain() *Check {
-	if c == nil || c.Detail == (CheckDetail{}) {
-		return c
-	}
-	plain := *c
-	plain.Detail = CheckDetail{}
-	return &plain
-}
-
 // Validate checks the size limits that apply between regions. The source that writes the check
 // validates its content.
 func (d *CheckDetail) Validate() error {

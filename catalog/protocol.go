@@ -2,25 +2,17 @@ package catalog
 
 import (
 	"github.com/federator/federator/catalog/kindindex"
-	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
-
-// A Raft protocol is a version of what federator stores in its Raft log. It keeps older replicas from misreading newer data.
-
-// TrafficProtocol is the Raft protocol that added routes, traffic policies and access policies.
-const TrafficProtocol = traffic.Protocol
-
-// NetworkProtocol is the Raft protocol that added named networks and their gateways.
-const NetworkProtocol = 10
 
 // ProtocolFor is like [ObjectKind.Protocol], but returns a higher protocol if the spec uses a newer field or value.
 func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if k == "machine" && hasMachineScope(spec) { // a machine's join token
-		return machineProtocol
+		return raftprotocol.Machines
 	}
 	// kindindex lists the protocol that each field requires. A cluster's policy has an operator's fields, under the key "policy".
 	if k == KindClusterPolicy {
-		if required := kindindex.Stored[string(KindPolicy)].Fields.Protocol(spec, "policy"); required >= kindindex.FailoverProtocol {
+		if required := kindindex.Stored[string(KindPolicy)].Fields.Protocol(spec, "policy"); required >= raftprotocol.Failover {
 			return required
 		}
 		// The older field fixedOrder requires no protocol here, because existing Raft logs have such cluster policies without one.
@@ -39,9 +31,9 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 func (k ObjectKind) Protocol() int {
 	switch k { // replicas write these kinds themselves, so kindindex does not list them
 	case KindBreaker, KindRolloutRun, KindRolloutBallot:
-		return TrafficProtocol
+		return raftprotocol.Traffic
 	case KindGateway, KindTunnelGeneration, KindLanes:
-		return NetworkProtocol
+		return raftprotocol.Networks
 	}
 	return kindindex.Stored[string(k)].Protocol
 }

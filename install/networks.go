@@ -44,19 +44,13 @@ func (f *Facts) networkApplied() bool {
 // hasJoined reports whether the cluster's replicas belong to a federation, have created one (Founded), or may belong to one.
 func (f *Facts) hasJoined() bool { return f.Agent != nil || f.Founded || f.mayBeMember() }
 
-// MayInstallNetwork returns an error if the cluster cannot be installed with the network and the
-// image: it has joined in another network, or its release does not support networks.
-func MayInstallNetwork(f *Facts, network, image string) error {
+// MayInstallNetwork returns an error if the cluster cannot be installed with the network, because it has joined in another.
+func MayInstallNetwork(f *Facts, network string) error {
 	current := f.networkName()
-	switch protocol := int(f.Agent.GetBuild().GetMaxProtocol()); { // 0 if no replica responds
-	case !f.Installed || network == "":
-		return nil
-	case network != current && f.hasJoined():
+	if f.Installed && network != "" && network != current && f.hasJoined() {
 		return fmt.Errorf("context %s has joined in the network %s, and a region cannot change its network; "+
 			"pass --network %[2]s, or remove the cluster (%s) and join it again with --network %s",
 			f.Context, current, f.at().Federator("unlink", "--from CLUSTER --uninstall"), network)
-	case protocol > 0 && protocol < catalog.NetworkProtocol && image == f.Image:
-		return fmt.Errorf("context %s runs the image %s, which does not support networks; also pass --image with the current release", f.Context, f.Image)
 	}
 	return nil
 }
@@ -102,10 +96,6 @@ func examineNetworks(l *problemList, joining, to *Facts, w Wanted) {
 	hasGateway := target.Network != "" && !target.NoGateway
 	joining.examineNetworkAccess(l, to.Agent, network, target, hasGateway)
 	ofMember := problemList{subject: "context " + to.Context}
-	if protocol := int(to.Agent.GetBuild().GetMaxProtocol()); protocol > 0 && protocol < catalog.NetworkProtocol {
-		ofMember.note(severe, codeProtocol, "a release that supports networks in every cluster", "it runs "+to.Image,
-			"upgrade all clusters first: "+to.at().ViaChart("image.tag=VERSION", to.at().Federator("install", "--image IMAGE")))
-	}
 	installedSettings := Wanted{}.target(to)
 	to.examineNetworkAccess(&ofMember, to.Agent, to.networkName(), installedSettings, to.gateway.installed)
 	to.gateway.examine(&ofMember, to.GatewayReplicas, to.at())

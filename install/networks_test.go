@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/installed"
 )
@@ -56,7 +55,6 @@ func TestPreflightOfNetworks(t *testing.T) {
 		"the first network has no gateway": {
 			change: func(_, to *Facts, _ *Wanted) {
 				*to = *member("a") // a plain member is in the network "default", without gateways
-				to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
 			},
 			want:   []string{"error no-gateway"},
 			action: "federator install --context a --network default",
@@ -109,7 +107,6 @@ func TestPreflightOfNetworks(t *testing.T) {
 		joining := inNetwork(waitingCluster("b"), "gcp")
 		to := inNetwork(member("a"), "aws")
 		w := Wanted{}
-		to.Agent.Build.MaxProtocol = catalog.NetworkProtocol
 		test.change(joining, to, &w)
 		problems := Preflight(joining, to, w)
 		if !slices.Equal(codes(problems), test.want) || len(problems) > 0 && !strings.Contains(problems[0].GetAction(), test.action) {
@@ -206,21 +203,20 @@ func TestBlockedPodsStopOnlyJoinsThatCouldNotSucceedBefore(t *testing.T) {
 	}
 }
 
-// The clusters run the image federator:1, which does not support networks. A member without a network is in "default".
+// A member without a network is in "default".
 func TestNetworkOfAMemberCannotChange(t *testing.T) {
 	for _, test := range []struct {
-		f              *Facts
-		network, image string // what install is asked for
-		want           string // a part of the printed error
+		f       *Facts
+		network string // what install is asked for
+		want    string // a part of the printed error
 	}{
-		{f: member("a"), network: "default", image: "federator:2", want: "<nil>"},
-		{f: member("a"), network: "default", image: "federator:1", want: "does not support networks"},
-		{f: member("a"), network: "aws", image: "federator:2", want: "pass --network default"},
-		{f: inNetwork(member("a"), "aws"), network: "default", image: "federator:2", want: "pass --network aws"},
-		// This cluster has not joined, so its network may change. No replica answers there, so the release is not checked.
-		{f: inNetwork(waitingCluster("a"), "aws"), network: "gcp", image: "federator:1", want: "<nil>"},
+		{f: member("a"), network: "default", want: "<nil>"},
+		{f: member("a"), network: "aws", want: "pass --network default"},
+		{f: inNetwork(member("a"), "aws"), network: "default", want: "pass --network aws"},
+		// This cluster has not joined, so its network may change.
+		{f: inNetwork(waitingCluster("a"), "aws"), network: "gcp", want: "<nil>"},
 	} {
-		if got := fmt.Sprint(MayInstallNetwork(test.f, test.network, test.image)); !strings.Contains(got, test.want) {
+		if got := fmt.Sprint(MayInstallNetwork(test.f, test.network)); !strings.Contains(got, test.want) {
 			t.Errorf("%q to %q: got %s, want %q", test.f.Network, test.network, got, test.want)
 		}
 	}

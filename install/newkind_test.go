@@ -7,14 +7,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/support/kindtest"
 )
 
 // kindtest declares CachePolicy, a kind that this package never names. check must still report a rejected object and the missing CRD.
 func TestCheckKnowsANewPolicyKind(t *testing.T) {
-	kindtest.Declare(t, traffic.Protocol)
+	kindtest.Declare(t, raftprotocol.Traffic)
 	c, client := clusterWithRoutes(t)
 	const rejected = `{apiVersion: federator.dev/v1alpha1, kind: CachePolicy, metadata: {namespace: shop, name: a},
   status: {conditions: [{type: Accepted, status: "False"}]}}`

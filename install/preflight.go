@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/pod"
@@ -144,12 +145,11 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 	if image := w.target(f).Image; to.Image != "" && image != "" && image != to.Image {
 		l.note(warning, codeImage, "the image of "+to.Context+": "+to.Image, image, "no action is needed during an upgrade; otherwise install the same image")
 	}
-	joiner, member := f.Agent.GetBuild(), to.Agent.GetBuild()
-	bothKnown := joiner.GetMaxProtocol() > 0 && member.GetMaxProtocol() > 0
-	if bothKnown && (joiner.GetMaxProtocol() < member.GetMinProtocol() || member.GetMaxProtocol() < joiner.GetMinProtocol()) {
-		l.note(severe, codeProtocol,
-			fmt.Sprintf("a release that supports protocols %d to %d", member.GetMinProtocol(), member.GetMaxProtocol()),
-			fmt.Sprintf("%d to %d", joiner.GetMinProtocol(), joiner.GetMaxProtocol()), "run the same image in both clusters")
+	for _, cluster := range []*Facts{f, to} {
+		if err := raftprotocol.CheckPeer("context "+cluster.Context, int(cluster.Agent.GetBuild().GetMaxProtocol())); err != nil {
+			l.note(severe, codeProtocol, "release "+raftprotocol.OldestPeerRelease+" or later in both clusters", err.Error(),
+				cluster.at().ViaChart("image.tag="+raftprotocol.OldestPeerRelease, cluster.at().Federator("install", "--image IMAGE")))
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/api/pb"
 )
 
@@ -44,7 +45,7 @@ func member(name string, others ...string) *Facts {
 		TrustDomain: "acme.example", Ready: true, Zone: "clusterset.local.", Self: &pb.Replica{Region: name, Cluster: name + "-1"},
 		Regions:  []*pb.RegionStatus{{Name: name, Own: true, Reach: "reachable", Freshness: "own", Epoch: 1}},
 		Clusters: []*pb.ClusterStatus{{Name: name + "-1", Region: name}},
-		Build:    &pb.VersionResponse{MinProtocol: 1, MaxProtocol: 3},
+		Build:    &pb.VersionResponse{MinProtocol: 1, MaxProtocol: raftprotocol.Newest},
 	}
 	for _, o := range others {
 		f.Agent.Regions = append(f.Agent.Regions, &pb.RegionStatus{Name: o, Reach: "reachable", Freshness: "fresh", Epoch: 2, Services: 1})
@@ -206,11 +207,10 @@ func TestPreflightProblems(t *testing.T) {
 			change: func(joining, _ *Facts, _ *Wanted) { joining.Image = "federator:2" },
 			want:   []string{"warning image"},
 		},
-		"another protocol": {
+		"a release that is too old": {
 			change: func(joining, to *Facts, _ *Wanted) {
 				*joining = *member("b", "a")
-				to.Agent.Build.MinProtocol = 4
-				to.Agent.Build.MaxProtocol = 5
+				to.Agent.Build.MaxProtocol = raftprotocol.OldestPeer - 1
 			},
 			want: []string{"error protocol"},
 		},

@@ -72,13 +72,6 @@ func examineSharedRegion(l *problemList, joining, to *Facts, w Wanted) {
 		l.note(severe, codeNetwork, "the network "+to.networkName()+", because a region has one network", network,
 			ownRegion(joining, to, " --network "+network))
 	}
-	isCurrent := func(m *pb.Member) bool { return m.GetReplica().GetMaxProtocol() >= kubenames.SharedRegionProtocol }
-	if outdated := slices.DeleteFunc(to.replicasInRegion(), isCurrent); len(outdated) > 0 {
-		r := outdated[0].GetReplica()
-		l.note(severe, codeProtocol, "release 0.7 or later in region "+target.Region+", to add a cluster to it",
-			"replica "+r.GetName()+" runs "+r.GetBuild(),
-			"upgrade it first: "+to.at().ViaChart("image.tag=VERSION", to.at().Federator("install", "--image IMAGE")))
-	}
 }
 
 // zoneSuffix is what follows the name of a cloud region in its zones: us-west-2a, us-west1-a and westus2-1.

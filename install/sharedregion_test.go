@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/internal/api/pb"
 )
 
@@ -16,7 +15,7 @@ import (
 func withReplicas(f *Facts, cluster string, roles ...string) *Facts {
 	for _, role := range roles {
 		f.members = append(f.members, &pb.Member{Role: role, State: "alive", Replica: &pb.Replica{
-			Name: cluster + "-" + role, Region: f.Region, Cluster: cluster, Zone: "us-west-2a", MaxProtocol: kubenames.SharedRegionProtocol,
+			Name: cluster + "-" + role, Region: f.Region, Cluster: cluster, Zone: "us-west-2a",
 		}})
 	}
 	if cluster != f.Cluster {
@@ -45,10 +44,6 @@ func TestPreflightOfASecondClusterInARegion(t *testing.T) {
 		"another network": {
 			change: func(joining, _ *Facts) { joining.Network = "gcp" },
 			want:   []string{"error network"}, advice: "--region REGION --network gcp",
-		},
-		"a replica of an earlier release": {
-			change: func(_, to *Facts) { to.members[1].Replica.MaxProtocol-- },
-			want:   []string{"error protocol"}, advice: "install --context a --image",
 		},
 		"--to is in another region": {
 			change: func(_, to *Facts) { *to = *member("c", "a") },

@@ -231,9 +231,5 @@ func (u *Unlink) objectsHeldOnlyBy(ctx context.Context, cluster string) ([]strin
 	}
 	defer agent.Close()
 	answer, err := regionpb.NewClustersClient(agent).Delete(ctx, &regionpb.DeleteClusterRequest{Cluster: cluster, DryRun: true, Describe: true})
-	if code := status.Code(err); code == grpccodes.Unimplemented || code == grpccodes.PermissionDenied { // release 0.6 or earlier
-		u.Progress("the replicas of " + u.From.Context + " cannot list the policies that only " + cluster + " has; compare them yourself")
-		return nil, nil
-	}
 	return answer.GetLostObjects(), err
 }

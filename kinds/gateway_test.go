@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/replica/builtin"
 )
@@ -60,12 +60,12 @@ func TestOnlyWhatConcernsGatewaysRequiresTheirProtocol(t *testing.T) {
 			"from: [{group: gateway.networking.k8s.io, namespace: b, kind: "+from+"}], to: [{group: '', kind: "+to+"}]")
 	}
 	for text, want := range map[string]int{
-		gatewayListening("protocol: HTTP"):                                               traffic.IngressProtocol,
-		ingressDocument("HTTPRoute", "parentRefs: ["+service+", {name: a}]"):             traffic.IngressProtocol,
-		ingressDocument("HTTPRoute", "parentRefs: ["+service+"], hostnames: [gateways]"): traffic.Protocol,
-		grant("HTTPRoute", "Service"):                                                    traffic.Protocol,
-		grant("HTTPRoute", "Secret"):                                                     traffic.IngressProtocol,
-		grant("TCPRoute", "Service"):                                                     traffic.IngressProtocol,
+		gatewayListening("protocol: HTTP"):                                               raftprotocol.Ingress,
+		ingressDocument("HTTPRoute", "parentRefs: ["+service+", {name: a}]"):             raftprotocol.Ingress,
+		ingressDocument("HTTPRoute", "parentRefs: ["+service+"], hostnames: [gateways]"): raftprotocol.Traffic,
+		grant("HTTPRoute", "Service"):                                                    raftprotocol.Traffic,
+		grant("HTTPRoute", "Secret"):                                                     raftprotocol.Ingress,
+		grant("TCPRoute", "Service"):                                                     raftprotocol.Ingress,
 	} {
 		l := load(text)
 		if len(l.Objects) != 1 || l.Objects[0].Kind.StoredAs.ProtocolFor(l.Objects[0].Spec) != want {

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/gatewayapi"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 const externalAuthFilter = "{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: sso, namespace: login, port: 4180}, " +
@@ -84,7 +85,7 @@ func TestTheSectionsThatCameWithExternalAuthRequireTheirProtocol(t *testing.T) {
 		`{"externalAuth":{"http":{"overrideHeaders":["a"]}}}`:   19,
 		`{"exempt":["externalAuth"]}`:                           17,
 		`{"routesMay":{"exempt":["grpcWeb"]}}`:                  17,
-		`{"apiKeys":{"sources":[{"digests":{"preserve":""}}]}}`: traffic.IngressProtocol,
+		`{"apiKeys":{"sources":[{"digests":{"preserve":""}}]}}`: raftprotocol.Ingress,
 	} {
 		if found := catalog.ObjectKind("edgepolicy").ProtocolFor([]byte(spec)); found != want {
 			t.Errorf("%s: expected protocol %d, found %d", spec, want, found)

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 const (
@@ -178,7 +179,7 @@ func (k *Kind) Entries() map[string]kindindex.Entry {
 	entry := kindindex.Entry{Kind: traffic.Kind(k.Name), Protocol: k.Protocol, Fields: kindindex.Fields{}, Values: k.Values}
 	k.addLaterFields(entry.Fields, k.Type, "")
 	if copied := entry; k.Kubernetes.CopiedAs != "" {
-		copied.Protocol = max(k.Protocol, traffic.Protocol) // which came with the copies
+		copied.Protocol = max(k.Protocol, raftprotocol.Traffic) // which came with the copies
 		entries[string(k.Kubernetes.CopiedAs)] = copied
 	}
 	if k.MaxSpec != catalog.MaxSpec {

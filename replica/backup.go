@@ -51,7 +51,7 @@ func (r *Replica) backupHead(recipients []string) ([]byte, error) {
 }
 
 var errNoRecoveryRecipient = errors.New("this replica does not know the recovery key's recipient, " +
-	"because the authority region runs release 0.5 or earlier, or has not been reachable since its upgrade")
+	"because the authority region has not been reachable since its upgrade from release 0.5 or earlier")
 
 // recoveryRecipient returns the public half of the recovery key, or "" if it is unknown. The authority region stores it
 // with the root CA, and the other regions read it from the signed rotation plan.

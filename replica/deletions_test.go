@@ -122,7 +122,7 @@ func TestDeletionsAreKept(t *testing.T) {
 		{"a deletion from before the upgrade outlasts a restore", []int{1, 3, 1}, func(f *simFederation) {
 			upgrade := f.runOlderRelease(f.node(2, 3))
 			f.deleteAfter(f.node(1, 1), f.node(1, 1), func() { f.takeBackup(f.node(1, 1)) })
-			f.requireTombstones(simAdmin.Kind, 0)
+			f.requireTombstones(simAdmin.Kind, 1)
 			upgrade()
 			f.requireTombstones(simAdmin.Kind, 1)
 			f.crash(f.node(3, 1))
@@ -145,14 +145,17 @@ func TestDeletionsAreKept(t *testing.T) {
 			f.wait(2 * time.Second)
 			f.requireAdmin(false)
 		}},
-		{"a downgrade and another upgrade keep a deletion", []int{1, 3}, func(f *simFederation) {
-			f.deleteAfter(f.node(1, 1), f.node(2, 1), func() {})
-			upgrade := f.runOlderRelease(f.node(2, 3))
-			f.wait(untilDropped)
-			f.requireTombstones(simAdmin.Kind, 0)
-			upgrade()
-			f.wait(untilDropped)
+		{"a tombstone that was dropped early is stored again", []int{1, 3}, func(f *simFederation) {
+			writer := f.node(1, 1)
+			f.deleteAfter(writer, writer, func() {})
+			early := *writer.catalog.Object(simAdmin)
+			early.Acks = []string{"released--by--writer"} // the regions then drop it, as 0.6.0 did with every tombstone
+			must.OK(f.t, writer.region.Write(f.t.Context(), &state.MergeObjects{Objects: []catalog.Object{early}}))
+			f.wait(untilDropped + 20*time.Second)
 			f.requireTombstones(simAdmin.Kind, 1)
+			if again := writer.catalog.Object(simAdmin); again == nil || again.Actor == early.Actor || slices.Contains(again.Acks, early.Acks[0]) {
+				f.t.Errorf("got the tombstone %+v, want one that was stored again", again)
+			}
 		}},
 		{"old tombstones are dropped, also in a region that has missed their release", []int{1, 1, 1}, func(f *simFederation) {
 			write := func(first, count int) {

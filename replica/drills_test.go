@@ -51,11 +51,10 @@ func newThreeRegions(t *testing.T) threeRegions {
 	fed.eu = fed.west.admit(t, "eu-central", "a", checkedServices(t, fed.workload))
 	fed.asia = fed.west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
 	for _, a := range fed.all() {
-		await.True(t, waitTimeout, a.info.Replica.Region+" knows all three, and their releases", func() bool {
+		await.True(t, waitTimeout, a.info.Replica.Region+" knows all three", func() bool {
 			w := a.drills.World(time.Now())
 			reach := a.catalog.Conditions().Reach
-			ok := len(backendRegions(a, "shop/checkout")) == 3 && len(w.Members) == 3 && !w.Older["us-west"] && !w.Older["eu-central"] &&
-				!w.Older["asia-east"]
+			ok := len(backendRegions(a, "shop/checkout")) == 3 && len(w.Members) == 3
 			for _, region := range w.Members {
 				ok = ok && reach[region] == catalog.Reachable && len(a.members.Of(region)) > 0
 			}

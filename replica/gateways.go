@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/reachability"
 	"github.com/federator/federator/mesh/eastwest"
 )
@@ -21,7 +20,6 @@ func (r *Replica) gatewayRegistrar() *eastwest.Registrar {
 	return &eastwest.Registrar{
 		Region: r.info.Replica.Region, Monitor: r.gateways, Raft: r.region,
 		Streams: r.xds.Gateways, Changed: r.xds.GatewaysChanged(), Log: r.log,
-		Supported: func() error { return r.members.RequireProtocol(catalog.NetworkProtocol) },
 		Balancer: func(cluster string) (addresses []string, known bool) {
 			if r.kube == nil || cluster != r.info.Replica.Cluster {
 				return nil, false

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/authoritypb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/replica/operator"
@@ -106,15 +105,6 @@ func TestHandover(t *testing.T) {
 			must.Get(f.node(1, 1).operatorServer().ChangeCA(ctx, &pb.ChangeCARequest{Action: "pause"}))
 			must.OK(f.t, f.rotateCA(f.node(1, 1), "r2"))
 			refuse(f, "a rotation of the CA of r2 is under way")
-		}},
-		{"a stopped replica has an older release", []int{1, 3}, func(f *simFederation) {
-			older := f.node(2, 3)
-			record := *older.region.Self()
-			record.MaxProtocol = state.HandoverProtocol - 1
-			f.crash(older)
-			must.OK(f.t, f.retry(func() error { return f.node(2, 1).region.Write(f.t.Context(), &state.UpdateReplica{Replica: record}) }))
-			f.wait(time.Second)
-			refuse(f, "an older one runs on r2/n3")
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) { simulate(t, c.replicas, c.play) })

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
@@ -51,7 +51,7 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	t.Parallel()
 	west := startFirstReplica(t, "west", "a", writeServices(t, "127.0.0.11"))
 	await.True(t, waitTimeout, "west publishes its service", func() bool { return len(backendRegions(west, "shop/checkout")) == 1 })
-	if slot, about := firstSlot(west, "west"), west.region.About(); slot != 0 || about.Protocol >= state.NetworkProtocol {
+	if slot, about := firstSlot(west, "west"), west.region.About(); slot != 0 || about.Protocol >= raftprotocol.Networks {
 		t.Fatalf("got the slot %d and protocol %d, want no slot and a protocol below NetworkProtocol while there is one network",
 			slot, about.Protocol)
 	}
@@ -66,8 +66,8 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 	await.True(t, waitTimeout, "each region has the other's slots", func() bool {
 		return firstSlot(east, "west") == 1 && firstSlot(west, "east") == 1
 	})
-	if protocol := west.region.About().Protocol; protocol != state.NetworkProtocol {
-		t.Errorf("the first region has protocol %d in force, expected %d", protocol, state.NetworkProtocol)
+	if protocol := west.region.About().Protocol; protocol != raftprotocol.Networks {
+		t.Errorf("the first region has protocol %d in force, expected %d", protocol, raftprotocol.Networks)
 	}
 
 	await.True(t, waitTimeout, "east has its keys", func() bool { _, err := east.keystore.Export(); return err == nil })

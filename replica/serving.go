@@ -47,7 +47,8 @@ const callWorkers = 96
 // openServers builds the features and two gRPC servers: Main for replicas and operators, and Enroll for callers that join.
 func (r *Replica) openServers() (err error) {
 	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.members.OperatorRole,
-		Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note, Log: r.log}
+		Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note,
+		RecordedProtocol: r.members.RecordedProtocol, Log: r.log}
 	intercept := grpc.ChainUnaryInterceptor(r.region.MarkStaleReads, hide.FromViewers(access.RequireRole))
 	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept, grpc.ChainStreamInterceptor(onSchedule(&r.schedule))}
 	options = append(options, r.queues.certificates.ServerOptions()...)

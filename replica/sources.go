@@ -55,11 +55,10 @@ func (r *sources) openPublisher() error {
 	r.observer.InOwnRegion = checkOnce
 	c := publisher.Config{
 		Self: r.info.Replica, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.info.Replica.Name, r.region.Write), Gossip: r.gossip,
-		Alive:       r.gossip.Alive,
-		HaveLeader:  func() bool { _, ok := r.region.Leader(); return ok },
-		Understands: r.region.Understands, // whether the region's replicas support a protocol version
-		CatchUp:     r.follower.catchUp,
-		Log:         r.log,
+		Alive:      r.gossip.Alive,
+		HaveLeader: func() bool { _, ok := r.region.Leader(); return ok },
+		CatchUp:    r.follower.catchUp,
+		Log:        r.log,
 	}
 	if r.cfg.Services != "" {
 		r.services = file.New(r.cfg.Services, r.info.Replica.Cluster, r.log)
@@ -94,7 +93,6 @@ func (r *sources) openLeases(c *publisher.Config, checkOnce checkFunc) error {
 		Self:      r.info.Replica,
 		Catalog:   r.catalog,
 		Tokens:    r.workloads,
-		Upgraded:  func() bool { return r.region.Understands(state.MachineProtocol) },
 		HasLeader: c.HaveLeader,
 		CatchUp:   r.follower.catchUp,
 		Probe:     checkOnce,

@@ -6,22 +6,12 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // This file has the gates that a tag on a field cannot express. They are here because the state machine calls them.
 
-// The Raft protocols that came with new values of existing fields.
-const (
-	longListsProtocol    = 16
-	gatewayLogProtocol   = 16
-	externalAuthProtocol = 17
-	processorProtocol    = 19
-	strictZerosProtocol  = 20
-	// FailoverProtocol came with shared failover, capacity, delayed failback and evacuations of less than a region.
-	FailoverProtocol = 19
-)
-
-// maxEarlierNetworks is the longest list of addresses that releases before longListsProtocol accept.
+// maxEarlierNetworks is the longest list of addresses that releases before raftprotocol.Batches accept.
 const maxEarlierNetworks = 256
 
 func requiredIf(isSet bool, protocol int) int {
@@ -34,9 +24,9 @@ func requiredIf(isSet bool, protocol int) int {
 // GatewayReferences is the gate of routes and grants that name Gateways or their objects.
 func GatewayReferences(storedAs string, spec []byte) int {
 	if traffic.UsesEdgeExtensions(spec) {
-		return externalAuthProtocol
+		return raftprotocol.Defaults
 	}
-	return requiredIf(traffic.ConcernsGateways(storedAs, spec), traffic.IngressProtocol)
+	return requiredIf(traffic.ConcernsGateways(storedAs, spec), raftprotocol.Ingress)
 }
 
 // GatewayTargets is the gate of telemetry policies for Gateways. An older replica would reject the policy.
@@ -47,7 +37,7 @@ func GatewayTargets(_ string, spec []byte) int {
 	}
 	// The search spares most policies the decoding, because the leader asks for every object.
 	decoded := bytes.Contains(spec, []byte(`"Gateway"`)) && json.Unmarshal(spec, &stored) == nil
-	return requiredIf(decoded && (stored.TargetsGateways() || stored.FromCluster.TargetsGateways()), gatewayLogProtocol)
+	return requiredIf(decoded && (stored.TargetsGateways() || stored.FromCluster.TargetsGateways()), raftprotocol.Batches)
 }
 
 // EdgeValues is the gate of edge policies with an exemption from a later section, or with a long list of addresses.
@@ -68,21 +58,21 @@ func EdgeValues(_ string, spec []byte) int {
 	// The search spares most large policies the decoding.
 	has := func(text string) bool { return bytes.Contains(spec, []byte(text)) }
 	if isLarge && !has(`"exempt"`) && !has(`"optional"`) && !has(`"upgrades"`) || json.Unmarshal(spec, &policy) != nil {
-		return requiredIf(isLarge, longListsProtocol)
+		return requiredIf(isLarge, raftprotocol.Batches)
 	}
 	requiresToken := policy.JWT.Optional != nil && !*policy.JWT.Optional && len(policy.JWT.Providers) == 0
 	if requiresToken || policy.Upgrades != nil && len(policy.Upgrades) == 0 {
-		return strictZerosProtocol
+		return raftprotocol.Handover
 	}
 	sections := slices.Concat(policy.Exempt, policy.RoutesMay.Exempt)
 	if slices.Contains(sections, "externalProcessor") {
-		return processorProtocol
+		return raftprotocol.Failover
 	}
 	for _, section := range sections {
 		if slices.Contains([]string{"externalAuth", "grpcWeb", "forwardingHeaders", "preserve", "trustedNetworks"}, section) {
-			return externalAuthProtocol
+			return raftprotocol.Defaults
 		}
 	}
 	longest := max(len(policy.ClientAddresses.Allow), len(policy.ClientAddresses.Deny))
-	return requiredIf(isLarge || longest > maxEarlierNetworks, longListsProtocol)
+	return requiredIf(isLarge || longest > maxEarlierNetworks, raftprotocol.Batches)
 }

@@ -1,11 +1,15 @@
 package kindindex
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/federator/federator/catalog/raftprotocol"
+)
 
 func TestEdgeValuesKeepsStrictZerosFromOlderReplicas(t *testing.T) {
 	for spec, want := range map[string]int{
-		`{"jwt":{"optional":false}}`: strictZerosProtocol,
-		`{"upgrades":[]}`:            strictZerosProtocol,
+		`{"jwt":{"optional":false}}`: raftprotocol.Handover,
+		`{"upgrades":[]}`:            raftprotocol.Handover,
 		`{"jwt":{"optional":false,"providers":[{"issuer":"a"}]}}`: 0,
 		`{"jwt":{"scopes":["a"]},"upgrades":["derp"]}`:            0,
 	} {

@@ -10,9 +10,6 @@ import (
 // A replica is named after its pod. Every cluster has the same pods, so a cluster that joins an existing region puts its own
 // name in front: federator-0 of the cluster west-2 is the replica west-2-federator-0. Such a name is called qualified.
 
-// SharedRegionProtocol is the first Raft protocol of the release whose replicas know qualified names.
-const SharedRegionProtocol = 20
-
 // ReplicaKey, in the Secret with a pod's join token, is the name under which the pod joins.
 const ReplicaKey = "replica"
 

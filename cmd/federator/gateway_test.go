@@ -11,16 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/xdsserver"
 )
 
-// gatewayRegion is a fake agent of a region with the replicas a and b. Only a serves xDS. protocol is the newest Raft protocol
-// that b supports; gateways require catalog.NetworkProtocol of every replica.
+// gatewayRegion is a fake agent of a region with the replicas a and b. Only a serves xDS.
 type gatewayRegion struct {
 	pb.UnimplementedOperatorServer
-	protocol uint32
 }
 
 func (gatewayRegion) ListXDSServers(context.Context, *pb.ListXDSServersRequest) (*pb.ListXDSServersResponse, error) {
@@ -30,18 +27,11 @@ func (gatewayRegion) ListXDSServers(context.Context, *pb.ListXDSServersRequest) 
 	}}, nil
 }
 
-func (r gatewayRegion) Members(context.Context, *pb.MembersRequest) (*pb.MembersResponse, error) {
-	return &pb.MembersResponse{Members: []*pb.Member{
-		{Replica: &pb.Replica{Name: "a", MaxProtocol: catalog.NetworkProtocol}}, {Replica: &pb.Replica{Name: "b", MaxProtocol: r.protocol}},
-	}}, nil
-}
-
 // "gateway bootstrap" prints the Envoy bootstrap of an east-west gateway, by default at 192.0.2.9, and the next steps. Of the
 // fake region's replicas, a serves xDS at 192.0.2.1 and b does not answer. The command fails for a certificate that is not the
-// gateway's, for a replica that is too old, and for invalid addresses.
+// gateway's, and for invalid addresses.
 func TestGatewayBootstrap(t *testing.T) {
-	current := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol})
-	withOldReplica := serve(t, gatewayRegion{protocol: catalog.NetworkProtocol - 1})
+	current := serve(t, gatewayRegion{})
 	svidDir := t.TempDir()
 	otherWorkloadSVID := xdsserver.NewDomain(t, "acme.example").SVID("shop/frontend", time.Now())
 	for _, c := range []struct {
@@ -76,7 +66,6 @@ func TestGatewayBootstrap(t *testing.T) {
 			code:   exitFailed,
 			want:   []string{"ns/shop/sa/frontend", "expected spiffe://acme.example/ns/federator-system/sa/federator-gateway"},
 		},
-		{socket: withOldReplica, code: exitFailed, want: []string{"Raft protocol 10", "do not support: b;"}}, // 10 is NetworkProtocol
 		{socket: current, flags: "--ip 0.0.0.0", code: exitUsage, want: []string{"gateway address"}},
 		{socket: current, flags: "--ip 192.0.2.9:7445", code: exitUsage, want: []string{"without a port"}},
 		{socket: current, flags: "--advertise gateway.example.com", code: exitUsage, want: []string{"expected HOST:PORT"}},

@@ -27,7 +27,7 @@ const (
 // makes them worse, and stores the result for the report. It runs on the leader.
 func (r *Runner) JudgeCalls(ctx context.Context) error {
 	drills := r.Catalog.Drills()
-	if r.Calls == nil || !r.Understands() {
+	if r.Calls == nil {
 		return nil
 	}
 	var tested []catalog.ServiceName

@@ -25,10 +25,8 @@ const refuseAfter = 10 * time.Second
 type world struct {
 	now    time.Time
 	region string
-	// Members are the voting regions, including the local one. older lists those that run a release without
-	// drills.
+	// Members are the voting regions, including the local one.
 	Members []string
-	Older   map[string]bool
 	drills  []catalog.DrillView
 	// seen is since when this leader knows each drill.
 	seen map[string]time.Time
@@ -97,8 +95,6 @@ func (w *world) count(v *catalog.DrillView) *action {
 			granted++
 		case b != nil && b.Reason != "":
 			refused = append(refused, "region "+region+" refuses: "+b.Reason)
-		case w.Older[region]:
-			refused = append(refused, "region "+region+" runs an older release and cannot vote")
 		default:
 			silent = append(silent, region)
 		}

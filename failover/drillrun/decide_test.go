@@ -45,7 +45,7 @@ func refusedBy(region, why string) catalog.Ballot {
 // deciding is the world of the leader of a region at noon.
 func deciding(region string, drills ...catalog.DrillView) *world {
 	w := &world{
-		now: drillNoon, region: region, Members: []string{"asia-east", "eu-central", "us-west"}, Older: map[string]bool{},
+		now: drillNoon, region: region, Members: []string{"asia-east", "eu-central", "us-west"},
 		drills: drills, seen: map[string]time.Time{}, judge: func(catalog.Drill) []drill.Finding { return nil },
 		failing: func(string) string { return "" }, blocked: func(string) bool { return false },
 	}
@@ -92,13 +92,6 @@ func finding(code string) func(catalog.Drill) []drill.Finding {
 
 func TestTheCoordinatorCountsVotes(t *testing.T) {
 	west, eu, asia := granted("us-west"), granted("eu-central"), granted("asia-east")
-	old := func(regions ...string) func(*world) {
-		return func(w *world) {
-			for _, r := range regions {
-				w.Older[r] = true
-			}
-		}
-	}
 	late := func(w *world) { w.drills[0].Created = drillNoon.Add(-catalog.VoteWindow - 1) }
 	lateHere := func(w *world) { w.seen["d"] = drillNoon.Add(-catalog.VoteWindow - 1) }
 	for _, tt := range []struct {
@@ -114,9 +107,6 @@ func TestTheCoordinatorCountsVotes(t *testing.T) {
 		{"one refusal of three waits", []catalog.Ballot{refusedBy("eu-central", "no"), west}, nil, "", nil},
 		{"two refusals end it", []catalog.Ballot{refusedBy("asia-east", "never"), refusedBy("eu-central", "no"), west}, nil, "d ended refused",
 			[]string{"1 of 3 regions granted it, 2 are needed", "region asia-east refuses: never", "region eu-central refuses: no"}},
-		{"an older release cannot vote", []catalog.Ballot{refusedBy("asia-east", "never"), west}, old("eu-central"), "d ended refused",
-			[]string{"region eu-central runs an older release and cannot vote"}},
-		{"one older release does not matter", []catalog.Ballot{asia, west}, old("eu-central"), "d running", nil},
 		{"silence ends it in time", []catalog.Ballot{west}, late, "d ended refused", []string{"no word from asia-east, eu-central"}},
 		{"also if the wall clock went back", []catalog.Ballot{west}, lateHere, "d ended refused", nil},
 		{"votes that come late do not count", []catalog.Ballot{asia, eu, west}, late, "d ended refused", nil},

@@ -135,9 +135,6 @@ func (r *Runner) Lead(ctx context.Context) {
 
 // step decides once, and proposes the resulting commands.
 func (c *leader) step(ctx context.Context) {
-	if !c.r.Understands() {
-		return
-	}
 	if len(c.r.Catalog.Drills()) == 0 {
 		clear(c.seen)
 		c.alarms.Watch(ctx, nil)
@@ -233,17 +230,12 @@ func AwaitFreeVote(ctx context.Context, c *catalog.Catalog, region string) {
 	}
 }
 
-// Understands reports whether every replica of this region understands drills.
-func (r *Runner) Understands() bool {
-	return r.Region.Understands(state.DrillProtocol)
-}
-
 // World gathers what decisions about drills depend on.
 func (r *Runner) World(now time.Time) *world {
 	cond := r.Catalog.Conditions()
 	w := &world{
 		now: now, region: r.Members.Self.Region, Members: r.Members.Regions(),
-		Older: map[string]bool{}, drills: r.Catalog.Drills(), seen: map[string]time.Time{},
+		drills: r.Catalog.Drills(), seen: map[string]time.Time{},
 		isolated: cond.Isolated || cond.CutOff != "", evacuations: slices.Sorted(maps.Keys(cond.Evacuations)),
 		judge:   r.Judge,
 		failing: func(string) string { return "" },
@@ -255,16 +247,7 @@ func (r *Runner) World(now time.Time) *world {
 		}
 	}
 	slices.Sort(w.Members)
-	for _, region := range w.Members {
-		w.Older[region] = older(r.Members.Of(region))
-	}
 	return w
-}
-
-// older reports whether a replica runs a release without drills. A replica that is known only by its address
-// may run any release.
-func older(replicas []catalog.Replica) bool {
-	return slices.ContainsFunc(replicas, func(r catalog.Replica) bool { return r.MaxProtocol > 0 && r.MaxProtocol < state.DrillProtocol })
 }
 
 // alarming returns the alarms of the running drills that this region coordinates,

@@ -349,9 +349,6 @@ func (r *Runner) OwnSamples(drill string) (*pb.SamplesResponse, error) {
 
 // CollectSamples stores the region's samples for drills that ended a while ago. It runs on the leader.
 func (r *Runner) CollectSamples(ctx context.Context) error {
-	if !r.Understands() {
-		return nil
-	}
 	region := r.Members.Self.Region
 	var errs []error
 	for _, v := range r.Catalog.Drills() {

@@ -95,7 +95,7 @@ func (w *world) scheduled(all map[string]catalog.Schedule) []*state.StartDrill {
 // KeepSchedules begins the scheduled drills that are due.
 func (r *Runner) KeepSchedules(ctx context.Context) error {
 	schedules := r.Catalog.Schedules()
-	if len(schedules) == 0 || !r.Understands() {
+	if len(schedules) == 0 {
 		return nil
 	}
 	var errs []error

@@ -102,11 +102,6 @@ func (s *Service) startDrill(ctx context.Context, d catalog.Drill) (*pb.DrillInf
 	if known := s.Known.Regions(); !slices.Contains(known, d.Scope.Region) {
 		return nil, apierror.Missing("region", d.Scope.Region, known)
 	}
-	if d.Fault != nil {
-		if err := s.Known.RequireProtocol(state.TrafficProtocol); err != nil {
-			return nil, apierror.Unmet("OLD_REPLICAS", "cannot start a drill that injects a fault: %v", err)
-		}
-	}
 	AwaitFreeVote(ctx, s.Catalog, s.Self.Region)
 	world := s.World()
 	unsafe := drill.Unsafe(drill.Check(world, d))

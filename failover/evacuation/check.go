@@ -19,8 +19,6 @@ var (
 		"Some services still use what is evacuated, because they have no other endpoints or a safety rule requires it.")
 	codeEvacuationEnding = problem.Declare("evacuation-ending", problem.Warning, "Evacuation ends soon",
 		"An evacuation of at least ten minutes is in its last tenth, and in its last ten minutes. Its traffic then returns by itself.")
-	codeEvacuationNotFollowed = problem.Declare("evacuation-not-followed", problem.Warning, "Old replicas ignore an evacuation",
-		"Replicas of release 0.5 or older ignore an evacuation, because it is not that of a whole region at once.")
 )
 
 // Snapshot has the scoped evacuations of one moment. Those of whole regions are among the facts.
@@ -106,15 +104,6 @@ func examine(facts *feature.Facts, e *pb.EvacuationInfo, returning time.Duration
 			ending.Action = "if the work goes on, create another Evacuation"
 		}
 		problems = append(problems, ending)
-	}
-	if older := olderRegions(facts); e.GetScope() != nil && len(older) > 0 {
-		problems = append(problems, feature.Problem{
-			Severity: feature.Warning,
-			Code:     codeEvacuationNotFollowed,
-			Expected: "the clients of all regions follow the evacuation",
-			Found:    "it is ignored in " + brief.List(older, feature.MaxListed),
-			Action:   "upgrade these replicas; until then, they follow only the evacuation of a whole region at once",
-		})
 	}
 	for i := range problems {
 		problems[i].Subject, problems[i].Affects = subject, affects

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/internal/api/pb"
@@ -47,7 +46,7 @@ func describeScoped(facts *feature.Facts, e *catalog.ActiveEvacuation) *pb.Evacu
 	info.Reason = e.Reason
 	info.Forced = e.Forced
 	info.Meta = objectapi.MetaOf(e.Object)
-	info.NotFollowedBy = append(olderRegions(facts), unreachableRegions(facts)...)
+	info.NotFollowedBy = unreachableRegions(facts)
 	info.Scope = &pb.EvacuationScope{
 		Zone:         e.Scope.Zone,
 		Cluster:      e.Scope.Cluster,
@@ -129,22 +128,6 @@ func missingScope(facts *feature.Facts, scope catalog.Scope) string {
 		return fmt.Sprintf("cluster %s is in region %s", scope.Cluster, region)
 	}
 	return ""
-}
-
-// olderRegions names the regions with a replica that ignores scoped evacuations.
-func olderRegions(facts *feature.Facts) (out []string) {
-	for _, region := range slices.Sorted(slices.Values(facts.Members)) {
-		var older []string
-		for _, r := range facts.Replicas {
-			if r.Region == region && r.MaxProtocol > 0 && r.MaxProtocol < kindindex.FailoverProtocol {
-				older = append(older, r.Name)
-			}
-		}
-		if len(older) > 0 {
-			out = append(out, fmt.Sprintf("%s (an older release runs on %s)", region, brief.List(older, feature.MaxListed)))
-		}
-	}
-	return out
 }
 
 // unreachableRegions names the regions that may not have learned of a change.

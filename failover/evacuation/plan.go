@@ -24,12 +24,7 @@ func (s *Service) Plan(ctx context.Context, r *evacuationpb.StartRequest) (*evac
 	if err != nil {
 		return nil, apierror.Refused(err)
 	}
-	facts := s.facts()
-	notFollowedBy := unreachableRegions(facts)
-	if !isWholeRegionAtOnce(e) {
-		notFollowedBy = append(olderRegions(facts), notFollowedBy...)
-	}
-	return &evacuationpb.PlanResponse{Plan: plan, NotFollowedBy: notFollowedBy}, nil
+	return &evacuationpb.PlanResponse{Plan: plan, NotFollowedBy: unreachableRegions(s.facts())}, nil
 }
 
 // makePlan returns the plan of a drill of the same scope, adapted to an evacuation.

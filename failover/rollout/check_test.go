@@ -7,11 +7,12 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/test/support/kindtest"
 )
 
 func TestWhatBlocksOrPausesARollout(t *testing.T) {
-	kindtest.Declare(t, traffic.Protocol)
+	kindtest.Declare(t, raftprotocol.Traffic)
 	drill := func(service string) func(*World) {
 		return func(w *World) {
 			w.Drills = []catalog.DrillView{{Drill: catalog.Drill{ID: "d", State: catalog.DrillRunning, Scope: catalog.Scope{Service: catalog.ServiceName{Namespace: "shop", Name: service}}}}}

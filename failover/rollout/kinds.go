@@ -4,6 +4,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 )
 
@@ -18,7 +19,7 @@ func RolloutKind() *kinds.Kind {
 			Plural:     "rollouts",
 			Namespaced: true,
 			Role:       catalog.RoleOperator,
-			Protocol:   catalog.TrafficProtocol,
+			Protocol:   raftprotocol.Traffic,
 			Kubernetes: kinds.Resource{Component: kindindex.Core},
 		},
 		HasEnded: hasEnded,
@@ -59,7 +60,7 @@ func ActiveBackendKind() *kinds.Kind {
 	return kinds.Declare(kinds.Declaration[ActiveBackend]{
 		Info: kinds.Info{
 			Name: KindActiveBackend, Plural: "activebackends", Namespaced: true,
-			StoredAs: catalog.KindActiveBackend, Role: catalog.RoleOperator, Protocol: catalog.TrafficProtocol,
+			StoredAs: catalog.KindActiveBackend, Role: catalog.RoleOperator, Protocol: raftprotocol.Traffic,
 		},
 		Required: []string{"backend"},
 		Validate: func(_ string, a ActiveBackend) []error {

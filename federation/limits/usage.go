@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/state"
 )
 
@@ -50,7 +51,7 @@ func isLimited(kind catalog.ObjectKind) bool {
 		return true
 	}
 	_, isTraffic := traffic.KindOf(string(kind))
-	return isTraffic || kind.Protocol() == traffic.IngressProtocol
+	return isTraffic || kind.Protocol() == raftprotocol.Ingress
 }
 
 func countObjects(c *catalog.Catalog) (n int) {

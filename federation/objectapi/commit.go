@@ -11,12 +11,8 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-const (
-	// batchProtocol is the Raft protocol that came with [state.Batch].
-	batchProtocol = 16
-	// maxBatchBytes leaves room for the envelope of the command.
-	maxBatchBytes = state.MaxCommandBytes - 8<<10
-)
+// maxBatchBytes leaves room for the envelope of the command.
+const maxBatchBytes = state.MaxCommandBytes - 8<<10
 
 // commit writes the planned changes, unless the request is a dry run.
 func (o *Service) commit(ctx context.Context, batches []changeBatch, r *kindspb.ChangeRequest) error {
@@ -28,9 +24,7 @@ func (o *Service) commit(ctx context.Context, batches []changeBatch, r *kindspb.
 			changed = append(changed, b.changed()...)
 		}
 	}
-	var supported int
-	o.Store().Raft.Read(func(st *state.State) { supported = st.CommonProtocol() })
-	steps, whySeveral, err := stepsOf(commands, supported >= batchProtocol)
+	steps, whySeveral, err := stepsOf(commands)
 	if err != nil {
 		return err
 	}
@@ -46,19 +40,15 @@ func (o *Service) commit(ctx context.Context, batches []changeBatch, r *kindspb.
 
 // stepsOf divides the commands of a request into steps, each of which is one change. If the request is then more than one
 // change, it also says why.
-func stepsOf(commands []state.Command, mayBatch bool) (steps [][]state.Command, whySeveral string, err error) {
+func stepsOf(commands []state.Command) (steps [][]state.Command, whySeveral string, err error) {
 	writes := 0
 	for _, cmd := range commands {
 		if len(recordsOf(cmd)) > 0 {
 			writes++
 		}
 	}
-	switch {
-	case writes <= 1: // a batch would only keep the region from being downgraded
+	if writes <= 1 {
 		return slices.Collect(slices.Chunk(commands, 1)), "", nil
-	case !mayBatch:
-		return slices.Collect(slices.Chunk(commands, 1)),
-			fmt.Sprintf("a replica of this region does not support protocol %d; upgrade all of them", batchProtocol), nil
 	}
 	commands = slices.DeleteFunc(slices.Clone(commands), isCommand[*state.RaiseProtocol]) // a batch needs the newest of them
 	if sizeOf(commands) <= maxBatchBytes {

@@ -43,9 +43,6 @@ func (s *Store) recorder() *writeRecorder {
 // OnlyRecords reports whether the [Service] is planning a request with this store.
 func (s *Store) OnlyRecords() bool { return s.recorder() != nil }
 
-// WritesAtOnce reports whether the writes to this store become one change.
-func (s *Store) WritesAtOnce() bool { return s.OnlyRecords() && s.recorder().protocol >= batchProtocol }
-
 // store begins the next kind. It returns a copy of the store that only records its writes. With withPreview, that
 // store's catalog has all writes of the request so far.
 func (w *writeRecorder) store(withPreview bool) (*Store, error) {

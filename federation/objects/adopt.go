@@ -24,11 +24,7 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	self, members := d.Members.Self.Region, d.Members.Regions()
 	synced := d.allSynced()
 	epoch, now := d.Members.Catalog.Version(self).Epoch, time.Now()
-	merge := &state.MergeObjects{Regions: members}
-	keeps := d.keepsTombstones(members)
-	if keeps {
-		merge.Regions = withRelease(members)
-	}
+	merge := &state.MergeObjects{Regions: withRelease(members)}
 	commandTime := d.Now()
 	var sweepDue, sweepDueEventually, suspect, refused, waiting bool
 	d.Region.Read(func(s *state.State) {
@@ -45,10 +41,8 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	default:
 		var changed []catalog.Object
 		changed, refused = d.changedObjects(merge.Regions, commandTime)
-		if keeps {
-			if changed, waiting, err = d.tendTombstones(ctx, changed, members, synced); err != nil {
-				return now, err
-			}
+		if changed, waiting, err = d.tendTombstones(ctx, changed, members, synced); err != nil {
+			return now, err
 		}
 		if synced && !slices.ContainsFunc(changed, func(o catalog.Object) bool { return o.Version.Region == self }) {
 			d.complete.Store(epoch) // no other region has an object of this region that is missing here
@@ -178,9 +172,9 @@ func restoredAt(s *state.State) time.Time {
 const dropAtOnce = 20
 
 // DropUntrusted removes the objects that were adopted from a region that is no longer trusted, or that were signed
-// with a tainted key. Until all replicas support this, such objects stay in Raft and are ignored.
+// with a tainted key.
 func (d *Reconciler) DropUntrusted(ctx context.Context) error {
-	if d.Region.About().ObjectsSuspect || !d.Region.Understands(state.TrustProtocol) {
+	if d.Region.About().ObjectsSuspect {
 		return nil
 	}
 	return d.drop(ctx, d.Members.Catalog.Void())

@@ -14,7 +14,7 @@ import (
 // with a hung disk may store such a write only after that. No other region accepts the object without a signature, so it would
 // stay in effect in that one region forever.
 func (d *Reconciler) DropForgotten(ctx context.Context) (again time.Time, err error) {
-	if d.Region.About().ObjectsSuspect || !d.Region.Understands(state.TrustProtocol) {
+	if d.Region.About().ObjectsSuspect {
 		return time.Time{}, nil
 	}
 	view := d.Members.Catalog

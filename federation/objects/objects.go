@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
@@ -84,9 +85,8 @@ func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 }
 
 // AllowAnyTime raises the region's protocol if an object is in effect that the region could otherwise neither change nor delete.
-// It does not do so earlier, because that rules out a downgrade.
 func (d *Reconciler) AllowAnyTime(ctx context.Context) error {
-	if d.Region.About().Protocol >= state.AnyTimeProtocol || !d.Region.Understands(state.AnyTimeProtocol) {
+	if d.Region.About().Protocol >= raftprotocol.Handover {
 		return nil
 	}
 	inEffect, now := d.Members.Catalog.Objects(), d.Now()
@@ -95,5 +95,5 @@ func (d *Reconciler) AllowAnyTime(ctx context.Context) error {
 	if !needed {
 		return nil
 	}
-	return d.Region.Write(ctx, &state.RaiseProtocol{Protocol: state.AnyTimeProtocol})
+	return d.Region.Write(ctx, &state.RaiseProtocol{Protocol: raftprotocol.Handover})
 }

@@ -15,30 +15,15 @@ import (
 // it has written many newer ones of the same kind.
 //
 // Raft drops a tombstone that has all the acknowledgements which the leader lists, and remembers only its version. The release is one
-// more acknowledgement in that list, so it needs no new command, and does not rule out a downgrade. Earlier releases of federator do
-// not wait for it. While any replica runs one, all regions drop tombstones as those do, or the regions would disagree about what is
-// deleted. After the last upgrade, each writer stores its dropped tombstones again, and the other regions follow it.
+// more acknowledgement in that list. Releases 0.6 and earlier did not wait for it, and their data has tombstones that were dropped
+// early. Each writer stores those again, and the other regions follow it.
 
 const (
 	// released is the acknowledgement by which a writer releases its tombstone. It must have the form of a region's name.
 	released = "released--by--writer"
 	// keptTombstones is how many of its tombstones of one kind a region keeps. In a large federation it is a tenth.
 	keptTombstones = 1000
-	// keepsProtocol is the highest protocol of the first release that keeps tombstones.
-	keepsProtocol = 20
 )
-
-// keepsTombstones reports whether no known replica of the federation runs a release that drops them early.
-func (d *Reconciler) keepsTombstones(members []string) bool {
-	keeps := true
-	for _, region := range members {
-		d.Members.Catalog.Records(region, catalog.RecordReplica, func(r *catalog.Record) bool {
-			keeps = keeps && r.Replica.MaxProtocol >= keepsProtocol
-			return keeps
-		})
-	}
-	return keeps
-}
 
 func isReleased(o catalog.Object) bool { return slices.Contains(o.Acks, released) }
 

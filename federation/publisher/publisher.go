@@ -63,10 +63,9 @@ type Publisher struct {
 	// Only [Publisher.Run] uses this group of fields.
 	candidate      ownership // the last result of [currentOwner], which may not be in effect yet
 	candidateSince time.Time
-	lastFoldError  string          // kept so that a repeated error is logged once
-	supported      supportedFields // as of the last reconciliation
-	endMachines    func()          // stops the source of the machines; nil unless it runs
-	relearnUntil   time.Time       // the deadline of [Publisher.isRelearningHealth]
+	lastFoldError  string    // kept so that a repeated error is logged once
+	endMachines    func()    // stops the source of the machines; nil unless it runs
+	relearnUntil   time.Time // the deadline of [Publisher.isRelearningHealth]
 	// mayBeStale is true while the catalog may still be the copy from before a restart. Nothing is written meanwhile,
 	// because a write that is computed from that copy could bring back removed endpoints.
 	mayBeStale bool
@@ -100,9 +99,6 @@ type Config struct {
 	// Alive reports whether another replica in the region is alive, HaveLeader whether Raft can move the lease.
 	Alive      func(name string) bool
 	HaveLeader func() bool
-	// Understands reports whether all replicas of the region support a protocol version. Until they do, the
-	// fields of that version are omitted.
-	Understands func(protocol int) bool
 	// CatchUp waits until the catalog has all changes that the region has committed. It is nil if the
 	// catalog starts empty.
 	CatchUp func(context.Context) error

@@ -80,15 +80,14 @@ type clusterSize struct{ services, endpoints int }
 // newOwner returns the publisher of replica a, which holds the first lease of cluster c. All its probes succeed.
 func newOwner(c *catalog.Catalog, ledger Ledger, gossip Broadcaster, feeds []*Feed) *Publisher {
 	config := Config{
-		Self:        catalog.Replica{Name: "a", Region: "r", Cluster: "c"},
-		Catalog:     c,
-		Ledger:      ledger,
-		Gossip:      gossip,
-		Feeds:       feeds,
-		Understands: func(int) bool { return true },
-		Alive:       func(string) bool { return true },
-		HaveLeader:  func() bool { return true },
-		Log:         slog.New(slog.DiscardHandler),
+		Self:       catalog.Replica{Name: "a", Region: "r", Cluster: "c"},
+		Catalog:    c,
+		Ledger:     ledger,
+		Gossip:     gossip,
+		Feeds:      feeds,
+		Alive:      func(string) bool { return true },
+		HaveLeader: func() bool { return true },
+		Log:        slog.New(slog.DiscardHandler),
 	}
 	p := New(config, func(context.Context, probe.Target) error { return nil }, nil)
 	p.owned = ownership{owner: "a", term: termStep}

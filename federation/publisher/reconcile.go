@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/hostnames"
 	"github.com/federator/federator/source/setmerge"
@@ -62,21 +61,6 @@ func (s scope) filter(sets []*catalog.EndpointSet) (in []*catalog.EndpointSet) {
 	return in
 }
 
-// supportedFields says which optional fields of a set all replicas of the region can read. The rest are not published.
-type supportedFields struct{ affinities, properties, checks, identities, sidecars, origins, keptNames bool }
-
-func (p *Publisher) fieldsSupported() supportedFields {
-	return supportedFields{
-		affinities: p.Understands(state.AffinityProtocol),
-		properties: p.Understands(state.PropertiesProtocol),
-		checks:     p.Understands(state.ChecksProtocol),
-		identities: p.Understands(state.IdentitiesProtocol),
-		sidecars:   p.Understands(state.SidecarProtocol),
-		origins:    p.Understands(state.MachineProtocol),
-		keptNames:  p.Understands(state.KeptNameProtocol),
-	}
-}
-
 func (p *Publisher) enqueue(in scope) {
 	p.mu.Lock()
 	p.backlog.add(in)
@@ -86,11 +70,7 @@ func (p *Publisher) enqueue(in scope) {
 // reconcile writes the changes of the sources to Raft, for the services that may differ from the published
 // state. Services that cannot be written now stay in the backlog.
 func (p *Publisher) reconcile(ctx context.Context) {
-	supported := p.fieldsSupported()
 	p.mu.Lock()
-	if supported != p.supported {
-		p.supported, p.backlog = supported, everything()
-	}
 	mine, owner := p.owned, p.isOwner
 	sources := make([]sourceState, 0, len(p.Feeds))
 	in := p.backlog
@@ -135,7 +115,7 @@ func (p *Publisher) catchUpAfterRestart(ctx context.Context) {
 // such a service, and the merged result is written once. The other services are written source by source.
 func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceState, in scope) bool {
 	stored := p.publishedIn(in)
-	shared := p.share(stored, sources, in, p.supported)
+	shared := p.share(stored, sources, in)
 	plans := make([]plan, len(sources))
 	for i := range sources {
 		src := &sources[i]
@@ -145,7 +125,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceStat
 		}
 		view := shared.viewOf(src.Origin)
 		desired := p.withinLimits(src, view, src.ownedSets(view, in))
-		all := src.changes(view, desired, p.supported)
+		all := src.changes(view, desired)
 		plans[i] = plan{view: view, all: all, unshared: shared.absorb(src.Origin, all)}
 		src.hadNothingPublished = false
 	}
@@ -319,13 +299,13 @@ func (p *Publisher) publish(ctx context.Context, term uint64, src sourceState, t
 
 // changes returns the writes that turn the source's published sets into desired. It withdraws nothing while
 // the source is incomplete.
-func (src sourceState) changes(stored setsByService, desired []*catalog.EndpointSet, supported supportedFields) source.Changes {
+func (src sourceState) changes(stored setsByService, desired []*catalog.EndpointSet) source.Changes {
 	var published []catalog.EndpointSet
 	next := make([]catalog.EndpointSet, 0, max(0, len(desired)-len(stored)))
 	same := make(map[*catalog.EndpointSet]bool, min(len(stored), len(desired)))
 	for _, reported := range desired {
 		old := stored[reported.Service]
-		if set := src.toPublish(*reported, old, supported); old != nil && isUnchanged(set, old) {
+		if set := src.toPublish(*reported, old); old != nil && isUnchanged(set, old) {
 			same[old] = true // left out, so that comparing all services copies none of them
 		} else {
 			next = append(next, set)
@@ -352,35 +332,12 @@ func isUnchanged(set catalog.EndpointSet, published *catalog.EndpointSet) bool {
 }
 
 // toPublish returns what to write for a set of the source. published may be nil.
-func (src sourceState) toPublish(set catalog.EndpointSet, published *catalog.EndpointSet, supported supportedFields) catalog.EndpointSet {
+func (src sourceState) toPublish(set catalog.EndpointSet, published *catalog.EndpointSet) catalog.EndpointSet {
 	set = hostnames.KeepAddresses(set, published)
 	if src.latest.Unfinished && (published == nil || !isUnchanged(set, published)) {
 		set = source.Outlast(set, published, maxSetEndpoints) // keeps the endpoints that a half-written file may lack
 	}
-	set = keepPublishedHealth(withNewPodsStarting(set, published), published)
-	if !supported.affinities {
-		set.AffinitySeconds = 0
-	}
-	if !supported.properties {
-		set.Properties = nil
-	}
-	if !supported.keptNames && set.KeptName() != "" {
-		set.Properties = new(*set.Properties)
-		set.Properties.KeptName = ""
-	}
-	if !supported.identities {
-		set.Identities = nil
-	}
-	if !supported.checks {
-		set.Check = set.Check.Plain()
-	}
-	if !supported.sidecars && set.HasSidecars() {
-		set.Endpoints = slices.Clone(set.Endpoints)
-		for i := range set.Endpoints {
-			set.Endpoints[i].Sidecar = ""
-		}
-	}
-	return set
+	return keepPublishedHealth(withNewPodsStarting(set, published), published)
 }
 
 // keepPublishedHealth returns the reported set, in which the endpoints that are already published have their stored health.

@@ -34,15 +34,14 @@ func (failing *failingLedger) PutSets(ctx context.Context, cluster, origin strin
 // fixture is a publisher with the sources "file" and "kube", which a test drives step by step in place of Run.
 type fixture struct {
 	*Publisher
-	ledger     *failingLedger
-	watch      *catalog.Watch
-	isUpgraded bool // all replicas support the optional fields of a set
+	ledger *failingLedger
+	watch  *catalog.Watch
 }
 
 func newFixture(t *testing.T) *fixture {
 	p, ledger, _ := publisherOfSources(t, "file", "kube")
 	fx := &fixture{Publisher: p, ledger: &failingLedger{sourceLedger: ledger}, watch: p.Catalog.Watch()}
-	p.Ledger, p.Understands = fx.ledger, func(int) bool { return fx.isUpgraded }
+	p.Ledger = fx.ledger
 	return fx
 }
 
@@ -95,7 +94,7 @@ func drawUpdate(t *rapid.T, f *Feed) source.Update {
 
 // applyRandomEvent applies one random event.
 func (fx *fixture) applyRandomEvent(t *rapid.T, ctx context.Context) {
-	switch rapid.IntRange(0, 6).Draw(t, "event") {
+	switch rapid.IntRange(0, 5).Draw(t, "event") {
 	case 0, 1, 2:
 		f := rapid.SampledFrom(fx.Feeds).Draw(t, "source")
 		fx.handleUpdate(f, drawUpdate(t, f))
@@ -108,9 +107,7 @@ func (fx *fixture) applyRandomEvent(t *rapid.T, ctx context.Context) {
 		_ = fx.ledger.sourceLedger.PutSets(ctx, "c", set.Source, 0, c)
 	case 4:
 		fx.ledger.refuses = !fx.ledger.refuses
-	case 5:
-		fx.isUpgraded = !fx.isUpgraded
-	case 6: // another replica is the owner for a while
+	case 5: // another replica is the owner for a while
 		fx.isOwner = !fx.isOwner
 		if fx.isOwner {
 			fx.compare(ctx, everything())

@@ -31,8 +31,8 @@ type sharing struct {
 }
 
 // share finds the shared services in scope.
-func (p *Publisher) share(stored setsByService, sources []sourceState, in scope, supported supportedFields) *sharing {
-	s := &sharing{stored: stored, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes && supported.origins}
+func (p *Publisher) share(stored setsByService, sources []sourceState, in scope) *sharing {
+	s := &sharing{stored: stored, parts: map[catalog.ServiceName]setmerge.Parts{}, withKube: p.MergeKubernetes}
 	for name, set := range stored {
 		if setmerge.HasOrigins(set) { // it already has endpoints of a machine or of a second source
 			s.include(name)

@@ -11,7 +11,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/probe"
 )
@@ -130,27 +129,18 @@ func TestUnreadableSourceKeepsItsPart(t *testing.T) {
 	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
 }
 
-// The file and Kubernetes share a service only if MergeKubernetes is set, and all replicas support it. Otherwise Kubernetes, which
+// The file and Kubernetes share a service only if MergeKubernetes is set. Otherwise Kubernetes, which
 // publishes first here, keeps the service, and the file's is reported as a conflict.
 func TestKubernetesJoinsAServiceOfTheFileOnlyOnRequest(t *testing.T) {
-	for name, prepare := range map[string]func(*threeSources){
-		"not requested": func(s *threeSources) {
-			s.MergeKubernetes = false
-			s.report("machine", catalog.Healthy) // sharing the service with a machine must not let the file in
-		},
-		"an older replica": func(s *threeSources) {
-			s.Understands = func(protocol int) bool { return protocol < state.MachineProtocol }
-		},
-	} {
-		s := newThreeSources(t)
-		prepare(s)
-		s.report("kube", catalog.Healthy)
-		s.report("file", catalog.Healthy)
-		s.update("machine", updateWith()) // withdraws the machine's endpoint, if any
-		s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
-		if !strings.Contains(s.ledger.fault, `owned by source "kube"`) {
-			t.Errorf("%s: the cluster's fault is %q, want it to name kube as the owner", name, s.ledger.fault)
-		}
+	s := newThreeSources(t)
+	s.MergeKubernetes = false
+	s.report("machine", catalog.Healthy) // sharing the service with a machine must not let the file in
+	s.report("kube", catalog.Healthy)
+	s.report("file", catalog.Healthy)
+	s.update("machine", updateWith()) // withdraws the machine's endpoint, if any
+	s.expect(publishedSet{Source: "kube", Endpoints: []string{"kube0"}})
+	if !strings.Contains(s.ledger.fault, `owned by source "kube"`) {
+		t.Errorf("the cluster's fault is %q, want it to name kube as the owner", s.ledger.fault)
 	}
 }
 

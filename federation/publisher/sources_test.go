@@ -15,7 +15,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/source"
 )
 
@@ -404,65 +403,6 @@ func TestSourcesAreIndependent(t *testing.T) {
 	}
 	if p.set(serviceName("a")) != nil || p.set(serviceName("b")) == nil {
 		t.Error("expected a to be withdrawn, and b of the unreadable source to stay")
-	}
-}
-
-// The region is upgraded one protocol at a time. Each optional field is published only once all replicas can read it.
-func TestUnsupportedFieldsAreOmitted(t *testing.T) {
-	p, ledger, _ := publisherOfSources(t, "kube")
-	commonProtocol := state.MinProtocol
-	p.Understands = func(protocol int) bool { return protocol <= commonProtocol }
-	full := setOf("kube", "a", catalog.Healthy)
-	full.AffinitySeconds, full.Identities = 60, []string{"shop/checkout"}
-	full.Properties = &catalog.Properties{Labels: map[string]string{"team": "checkout"}}
-	full.Check = &catalog.Check{Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
-	// An HTTPS check. Older replicas read only Kind, and would ignore the TLS option and fail a healthy endpoint. Ask therefore
-	// sets Kind to TCP, and stores the real kind in Detail. Asks returns the kind in Detail, or Kind if Detail was omitted.
-	full.Check.Ask(catalog.CheckHTTP, catalog.CheckDetail{TLS: true})
-	p.handleUpdate(p.Feeds[0], updateWith(full))
-	p.reconcile(t.Context())
-	p.reconcile(t.Context()) // must not write again because of the omitted fields
-	if found := p.set(full.Service); len(ledger.puts) != 1 || found.AffinitySeconds != 0 || found.Properties != nil {
-		t.Fatalf("expected one write without optional fields, found %d writes, affinity %d, properties %v",
-			len(ledger.puts), found.AffinitySeconds, found.Properties)
-	}
-
-	// The replicas now support session affinity.
-	commonProtocol = state.AffinityProtocol
-	p.reconcile(t.Context())
-	if found := p.set(full.Service); found.AffinitySeconds != 60 || found.Properties != nil {
-		t.Errorf("protocol %d: want affinity 60 and no properties, found affinity %d, properties %v",
-			commonProtocol, found.AffinitySeconds, found.Properties)
-	}
-
-	// They support properties, but not yet the details of a check.
-	commonProtocol = state.PropertiesProtocol
-	p.reconcile(t.Context())
-	found := p.set(full.Service)
-	if !found.Properties.Equal(full.Properties) || full.AffinitySeconds != 60 || full.Properties == nil {
-		t.Error("expected the properties to be published, and the source's set to be unmodified")
-	}
-	if found.Check.Asks() != catalog.CheckTCP || found.Check.Detail.TLS {
-		t.Errorf("protocol %d: expected a plain TCP check without Detail, found %+v", commonProtocol, found.Check)
-	}
-
-	// They support the details of a check.
-	commonProtocol = state.ChecksProtocol
-	p.reconcile(t.Context())
-	check := p.set(full.Service).Check
-	if *check != *full.Check || check.Asks() != catalog.CheckHTTP {
-		t.Errorf("protocol %d: expected the complete HTTPS check, found %+v", commonProtocol, check)
-	}
-	if check.Kind != catalog.CheckTCP {
-		t.Errorf("protocol %d: expected Kind to stay TCP for older replicas of other regions, found %v", commonProtocol, check.Kind)
-	}
-
-	// They support identities.
-	before := p.set(full.Service).Identities
-	commonProtocol = state.IdentitiesProtocol
-	p.reconcile(t.Context())
-	if after := p.set(full.Service).Identities; len(before) != 0 || len(after) != 1 {
-		t.Errorf("expected identities from protocol %d on, found %v and then %v", commonProtocol, before, after)
 	}
 }
 

@@ -76,10 +76,9 @@ func (p *Publisher) difference(src sourceState, published []catalog.Backend) Dif
 	if !src.latest.SaysServices() { // the source has no valid list of services
 		return Difference{}
 	}
-	supported := p.fieldsSupported()
 	// Several sources can contribute to one service, so compare this source only with its own part of the published sets.
-	view := p.share(setsByName(published), []sourceState{src}, everything(), supported).viewOf(src.Origin)
-	return summarize(src.changes(view, src.ownedSets(view, everything()), supported), view)
+	view := p.share(setsByName(published), []sourceState{src}, everything()).viewOf(src.Origin)
+	return summarize(src.changes(view, src.ownedSets(view, everything())), view)
 }
 
 // networksDiffer reports whether the client networks of a source are not the published ones.

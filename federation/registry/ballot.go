@@ -16,8 +16,7 @@ const (
 	unanswered vote = iota
 	agrees
 	declines
-	silent   // the authority region cannot reach the region, and does not ask it
-	outdated // the region runs a release that cannot vote, and is not counted
+	silent // the authority region cannot reach the region, and does not ask it
 )
 
 // ballot counts the votes on removing the region target from the federation. A majority of the other regions must agree.

@@ -23,9 +23,7 @@ func TestRemovalRequiresMajorityOfOtherRegions(t *testing.T) {
 			votes:   []vote{agrees, silent},
 			refusal: "b cannot be reached: fix that, or pass --force in the authority region a",
 		},
-		"a silent region is skipped":                  {votes: []vote{agrees, silent, silent}, withoutSilent: true},
-		"an older release has no vote":                {votes: []vote{agrees, outdated}},
-		"an older release does not count as agreeing": {votes: []vote{declines, outdated, outdated}, refusal: "expected 1 of 1"},
+		"a silent region is skipped": {votes: []vote{agrees, silent, silent}, withoutSilent: true},
 	} {
 		b := ballot{target: "x", authority: "a", votes: map[string]vote{}, withoutSilent: c.withoutSilent}
 		for i, v := range c.votes {

@@ -31,7 +31,7 @@ func (a *Registry) Networks() map[string]string {
 // NetworkFor returns the value to store as the network of a joining replica, or the reason to refuse
 // the replica. The default network is stored as "". The replica's Network is what the operator asked for, and may be empty.
 func (a *Registry) NetworkFor(joiner catalog.Replica) (string, error) {
-	network, err := chooseNetwork(joiner, a.Networks(), a.Members.Behind(catalog.NetworkProtocol))
+	network, err := chooseNetwork(joiner, a.Networks())
 	if network == catalog.DefaultNetwork {
 		return "", err
 	}
@@ -39,14 +39,10 @@ func (a *Registry) NetworkFor(joiner catalog.Replica) (string, error) {
 }
 
 // chooseNetwork returns the name of a joining replica's network. networks is the result of
-// [Registry.Networks], and outdated lists the replicas that do not support networks.
-func chooseNetwork(joiner catalog.Replica, networks map[string]string, outdated []string) (string, error) {
+// [Registry.Networks].
+func chooseNetwork(joiner catalog.Replica, networks map[string]string) (string, error) {
 	names := slices.DeleteFunc(slices.Compact(slices.Sorted(maps.Values(networks))), func(name string) bool { return name == "" })
 	usesNetworks := slices.ContainsFunc(names, func(name string) bool { return name != catalog.DefaultNetwork })
-	if usesNetworks && joiner.MaxProtocol < catalog.NetworkProtocol {
-		return "", refusal(enroll.ErrIncompatible, "the federation uses networks (%s), which replica %s would ignore; run a release that supports protocol %d",
-			brief.List(names, maxNamed), joiner.Name, catalog.NetworkProtocol)
-	}
 	switch current, exists := networks[joiner.Region]; {
 	case exists && current == "": // no replica of the region is known here yet
 		if usesNetworks || joiner.NetworkName() != catalog.DefaultNetwork {
@@ -62,9 +58,6 @@ func chooseNetwork(joiner catalog.Replica, networks map[string]string, outdated 
 	case joiner.Network == "":
 		return "", refusal(enroll.ErrInvalid, "the new region %s needs a network, because the federation has no network %s; pass --network with an existing network (%s) if the workloads reach each other directly, or else with a new name",
 			joiner.Region, catalog.DefaultNetwork, brief.List(names, maxNamed))
-	case len(outdated) > 0:
-		return "", refusal(enroll.ErrIncompatible, "cannot create network %s: every replica of every region must support protocol %d; upgrade %s first, and then use the same token again",
-			joiner.Network, catalog.NetworkProtocol, brief.List(outdated, maxNamed))
 	}
 	return joiner.NetworkName(), nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 )
 
-// A joining replica gets the network of its region. A new region gets the network that it asks for, if all releases support it.
+// A joining replica gets the network of its region. A new region gets the network that it asks for.
 func TestChooseNetwork(t *testing.T) {
 	// These map each existing region to its network. The network of region "unknown" has not reached this replica yet.
 	flat := map[string]string{"west": "default", "unknown": ""}
@@ -17,26 +17,16 @@ func TestChooseNetwork(t *testing.T) {
 	mixed := map[string]string{"west": "default", "east": "gcp"}
 	for name, tt := range map[string]struct {
 		networks        map[string]string
-		region, network string   // the joining replica's --region and --network
-		old             bool     // the joining replica's release does not support networks
-		behind          []string // existing replicas that do not support them
-		want            string   // the network, or a part of the error
+		region, network string // the joining replica's --region and --network
+		want            string // the network, or a part of the error
 		err             error
 	}{
-		"a new region without the flag":       {networks: mixed, region: "south", want: "default"},
-		"a new region in an existing network": {networks: named, region: "south", network: "gcp", want: "gcp"},
-		"a second network":                    {networks: flat, region: "south", network: "gcp", want: "gcp"},
-		"default as a new network":            {networks: named, region: "south", network: "default", want: "default"},
-		"an existing region without the flag": {networks: named, region: "east", want: "gcp"},
-		"an existing region with its network": {networks: named, region: "east", network: "gcp", want: "gcp"},
-		"old releases in a flat federation":   {networks: flat, region: "south", old: true, behind: []string{"west/a"}, want: "default"},
-		"default beside old releases": {
-			networks: flat,
-			region:   "south",
-			network:  "default",
-			behind:   []string{"west/a"},
-			want:     "default",
-		},
+		"a new region without the flag":          {networks: mixed, region: "south", want: "default"},
+		"a new region in an existing network":    {networks: named, region: "south", network: "gcp", want: "gcp"},
+		"a second network":                       {networks: flat, region: "south", network: "gcp", want: "gcp"},
+		"default as a new network":               {networks: named, region: "south", network: "default", want: "default"},
+		"an existing region without the flag":    {networks: named, region: "east", want: "gcp"},
+		"an existing region with its network":    {networks: named, region: "east", network: "gcp", want: "gcp"},
 		"an unknown region of a flat federation": {networks: flat, region: "unknown", want: "default"},
 		"an unknown region among named networks": {
 			networks: named, region: "unknown",
@@ -54,21 +44,9 @@ func TestChooseNetwork(t *testing.T) {
 			networks: named, region: "south",
 			want: "--network with an existing network (aws, gcp)", err: enroll.ErrInvalid,
 		},
-		"a second network beside old releases": {
-			networks: flat, region: "south", network: "gcp", behind: []string{"west/a"},
-			want: "upgrade west/a first", err: enroll.ErrIncompatible,
-		},
-		// The replica would ignore that east is in another network. Networks require protocol 10.
-		"an old release in the default network": {
-			networks: mixed, region: "west", old: true,
-			want: "protocol 10", err: enroll.ErrIncompatible,
-		},
 	} {
-		joiner := catalog.Replica{Name: "z", Region: tt.region, Network: tt.network, MaxProtocol: catalog.NetworkProtocol}
-		if tt.old {
-			joiner.MaxProtocol--
-		}
-		got, err := chooseNetwork(joiner, tt.networks, tt.behind)
+		joiner := catalog.Replica{Name: "z", Region: tt.region, Network: tt.network}
+		got, err := chooseNetwork(joiner, tt.networks)
 		matches := got == tt.want
 		if err != nil {
 			matches = strings.Contains(err.Error(), tt.want)

@@ -87,12 +87,7 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 	if founder.Network, err = a.NetworkFor(founder); err != nil {
 		return nil, err
 	}
-	if a.Region.About().Protocol >= state.TrafficProtocol && founder.MaxProtocol < state.TrafficProtocol {
-		return nil, fmt.Errorf("%w: the federation uses routes or access policies, which replica %s would ignore; run a release that supports protocol %d",
-			enroll.ErrIncompatible, founder.Name, state.TrafficProtocol)
-	}
-	// NetworkFor has checked NetworkProtocol, which only a federation with networks requires.
-	if inForce := a.Region.About().Protocol; inForce > state.NetworkProtocol && founder.MaxProtocol < inForce {
+	if inForce := a.Region.About().Protocol; founder.MaxProtocol < inForce {
 		return nil, fmt.Errorf("%w: the federation stores data that replica %s cannot read; run a release that supports protocol %d",
 			enroll.ErrIncompatible, founder.Name, inForce)
 	}
@@ -112,8 +107,8 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 	}
 	if record == nil || len(record.Intermediate) == 0 { // the CA has no certificate yet; a retry reuses the existing one
 		ttl := identity.IntermediateTTL
-		if plan := a.Certs.Plan(); plan.Version > 0 && founder.MaxProtocol >= state.RotationProtocol {
-			ttl = plan.Policy.Lifetimes().Intermediate // the region can rotate its CA, so the policy's lifetime applies
+		if plan := a.Certs.Plan(); plan.Version > 0 {
+			ttl = plan.Policy.Lifetimes().Intermediate
 		}
 		cert, err := root.SignIntermediateFor(region, issued.Epoch, request.PublicKey, ttl, a.Certs.Clock.Now())
 		if err != nil {

@@ -168,15 +168,11 @@ func (a *Registry) voteOf(ctx context.Context, region string, target *catalog.Re
 		isMember := slices.Contains(a.Members.Regions(), target.Name)
 		return voteFor(!isMember || a.Agrees(ctx, target.Name, target.Epoch))
 	}
-	known := a.Members.Of(region)
-	canVote := slices.DeleteFunc(slices.Clone(known), func(r catalog.Replica) bool { return r.MaxProtocol < state.TrustProtocol })
-	switch {
-	case a.Silent(region):
+	if a.Silent(region) {
 		return silent
-	case len(canVote) == 0 && len(known) > 0:
-		return outdated
 	}
-	answer, err := membership.Ask(ctx, a.Peers, canVote, voteTimeout/2, func(ctx context.Context, c *grpc.ClientConn) (*pb.VoteOnRemovalResponse, error) {
+	replicas := a.Members.Of(region)
+	answer, err := membership.Ask(ctx, a.Peers, replicas, voteTimeout/2, func(ctx context.Context, c *grpc.ClientConn) (*pb.VoteOnRemovalResponse, error) {
 		return pb.NewFederationClient(c).VoteOnRemoval(ctx, &pb.VoteOnRemovalRequest{Region: target.Name, Epoch: target.Epoch})
 	})
 	if err != nil {

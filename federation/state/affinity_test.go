@@ -3,6 +3,8 @@ package state
 import (
 	"errors"
 	"testing"
+
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 func putWithAffinity(seconds uint32) *PutSets {
@@ -14,7 +16,7 @@ func putWithAffinity(seconds uint32) *PutSets {
 // A command's envelope names the oldest protocol version that can read it. Only a set that uses session affinity requires the
 // version that introduced that field.
 func TestAffinityRequiresProtocol(t *testing.T) {
-	for seconds, want := range map[uint32]int{0: MinProtocol, 10800: AffinityProtocol} {
+	for seconds, want := range map[uint32]int{0: MinProtocol, 10800: raftprotocol.Affinity} {
 		env, err := NewEnvelope(Meta{ID: "x", Time: testTime}, putWithAffinity(seconds))
 		if err != nil || env.Version != want {
 			t.Errorf("affinity %d: expected protocol %d, found %d, %v", seconds, want, env.Version, err)
@@ -28,11 +30,11 @@ func TestAffinityIsRefusedWithOlderReplica(t *testing.T) {
 	f.mustRefuse(putWithAffinity(60), ErrProtocol) // the fixture's replica supports only protocol 1
 	f.mustApply(putWithAffinity(0))
 	onlyReplica := replica("a", "west-1")
-	onlyReplica.MaxProtocol = AffinityProtocol
+	onlyReplica.MaxProtocol = raftprotocol.Affinity
 	f.mustApply(&UpdateReplica{onlyReplica})
 	f.mustApply(putWithAffinity(60))
-	if set := f.state.Set(putWithAffinity(0).Upserts[0].SetKey); set.AffinitySeconds != 60 || f.state.About().Protocol != AffinityProtocol {
-		t.Fatalf("got affinity %d and protocol %d, want 60 and AffinityProtocol", set.AffinitySeconds, f.state.About().Protocol)
+	if set := f.state.Set(putWithAffinity(0).Upserts[0].SetKey); set.AffinitySeconds != 60 || f.state.About().Protocol != raftprotocol.Affinity {
+		t.Fatalf("got affinity %d and protocol %d, want 60 and raftprotocol.Affinity", set.AffinitySeconds, f.state.About().Protocol)
 	}
 	f.mustRefuse(putWithAffinity(24*60*60+1), ErrInvalid) // the limit is one day
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 func TestBatchIsAtomic(t *testing.T) {
@@ -37,7 +38,7 @@ func TestBatchIsAtomic(t *testing.T) {
 	if added := f.state.Audit(0); len(added) != entries+2 { // endpoint sets are not audited
 		t.Errorf("expected an audit entry for each object, found %v", added)
 	}
-	if f.state.About().Protocol != batchProtocol { // a command raises the protocol to the version that it requires
-		t.Errorf("expected protocol %d in force, found %d", batchProtocol, f.state.About().Protocol)
+	if f.state.About().Protocol != raftprotocol.Batches { // a command raises the protocol to the version that it requires
+		t.Errorf("expected protocol %d in force, found %d", raftprotocol.Batches, f.state.About().Protocol)
 	}
 }

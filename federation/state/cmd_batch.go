@@ -3,10 +3,9 @@ package state
 import (
 	"slices"
 	"time"
-)
 
-// batchProtocol is the [Protocol] version that introduced batches.
-const batchProtocol = 16
+	"github.com/federator/federator/catalog/raftprotocol"
+)
 
 // batch runs several commands as one, so they share one delta. If one of them is refused, nothing changes.
 //
@@ -65,7 +64,7 @@ func (*batch) kind() Type { return typeBatch }
 func (*batch) audit() (target, detail string) { return "", "" }
 
 func (b *batch) requiredProtocol() int {
-	need := batchProtocol
+	need := raftprotocol.Batches
 	for _, s := range b.Steps {
 		if cmd := s.command(); cmd != nil {
 			need = max(need, versionOf(cmd))

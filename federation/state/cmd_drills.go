@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/catalog/kindindex"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // The size limits of drill texts, in bytes.
@@ -32,20 +32,17 @@ type StartDrill struct {
 
 func (*StartDrill) kind() Type { return TypeStartDrill }
 
-// watchAfterProtocol introduced [catalog.Drill.WatchAfter].
-const watchAfterProtocol = 20
-
 func (s *StartDrill) requiredProtocol() int {
 	if s.Drill.WatchAfter != 0 {
-		return watchAfterProtocol
+		return raftprotocol.Handover
 	}
 	if s.Drill.Calls != (catalog.CallBudget{}) {
-		return kindindex.FailoverProtocol
+		return raftprotocol.Failover
 	}
 	if s.Drill.Fault != nil {
-		return TrafficProtocol
+		return raftprotocol.Traffic
 	}
-	return DrillProtocol
+	return raftprotocol.Drills
 }
 
 func (s *StartDrill) audit() (target, detail string) {

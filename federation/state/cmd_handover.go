@@ -1,9 +1,10 @@
 package state
 
-import "cmp"
+import (
+	"cmp"
 
-// HandoverProtocol is the [Protocol] version that introduced [HandOver].
-const HandoverProtocol = 20
+	"github.com/federator/federator/catalog/raftprotocol"
+)
 
 // HandOver freezes the registry and the trust list of the authority region, so that another region can copy them without missing
 // a change. Both stay published until [MoveAuthority] drops them.
@@ -15,7 +16,7 @@ type HandOver struct {
 
 func (*HandOver) kind() Type { return typeHandOver }
 
-func (*HandOver) requiredProtocol() int { return HandoverProtocol }
+func (*HandOver) requiredProtocol() int { return raftprotocol.Handover }
 
 func (h *HandOver) audit() (target, detail string) {
 	return h.To, "succeeds this region as the authority region"

@@ -1,6 +1,10 @@
 package state
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/federator/federator/catalog/raftprotocol"
+)
 
 func TestHandOverFreezesTheRegistry(t *testing.T) {
 	f := newUpgradedFixture(t)
@@ -18,7 +22,7 @@ func TestHandOverFreezesTheRegistry(t *testing.T) {
 	} {
 		f.mustRefuse(cmd, ErrNotAuthority)
 	}
-	if about := f.state.About(); about.Successor != "eu-central" || about.Protocol != HandoverProtocol || len(f.state.Regions()) != 2 {
+	if about := f.state.About(); about.Successor != "eu-central" || about.Protocol != raftprotocol.Handover || len(f.state.Regions()) != 2 {
 		t.Errorf("got %+v and %d regions; want a successor, its protocol, and the whole registry", about, len(f.state.Regions()))
 	}
 	f.mustApply(&MoveAuthority{To: "eu-central", Secrets: PutSecrets{Secrets: []SecretWrite{{Name: "plan", Expect: 1, Delete: true}}}})

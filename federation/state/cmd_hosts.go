@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/source/hostnames"
 )
@@ -27,7 +28,7 @@ func (*SetHostAddresses) kind() Type { return typeSetHostAddresses }
 
 func (*SetHostAddresses) audit() (target, detail string) { return "", "" }
 
-func (*SetHostAddresses) requiredProtocol() int { return MachineProtocol }
+func (*SetHostAddresses) requiredProtocol() int { return raftprotocol.Machines }
 
 func (s *SetHostAddresses) validate() error {
 	if len(s.Addresses) > hostnames.MaxAddresses {

@@ -5,10 +5,8 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
-
-// NetworkProtocol is the [Protocol] version that introduced named networks and the slots of endpoints.
-const NetworkProtocol = catalog.NetworkProtocol
 
 // EnableSlots gives every present and future endpoint a slot: the number by which clients in another network address it
 // through a gateway. The leader proposes it when the federation gets a second network. Repeating it changes nothing.
@@ -19,7 +17,7 @@ type EnableSlots struct{}
 
 func (*EnableSlots) kind() Type { return TypeEnableSlots }
 
-func (*EnableSlots) requiredProtocol() int { return NetworkProtocol }
+func (*EnableSlots) requiredProtocol() int { return raftprotocol.Networks }
 
 func (*EnableSlots) audit() (target, detail string) { return "", "" }
 
@@ -42,7 +40,7 @@ func (*EnableSlots) apply(c *change) (any, error) {
 // protocolOfReplica returns the protocol that a command needs to carry r, which may be nil. Older releases lack r.Network.
 func protocolOfReplica(r *catalog.Replica) int {
 	if r != nil && r.Network != "" {
-		return NetworkProtocol
+		return raftprotocol.Networks
 	}
 	return MinProtocol
 }
@@ -69,7 +67,7 @@ func (r *RedeemToken) requiredProtocol() int {
 }
 
 func (m *MoveAuthority) requiredProtocol() int {
-	need := RotationProtocol
+	need := raftprotocol.Rotation
 	for i := range m.Registry {
 		need = max(need, protocolOfReplica(m.Registry[i].Seed))
 	}

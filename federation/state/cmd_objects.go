@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/brief"
 )
 
@@ -88,7 +89,7 @@ func (p *PutObject) apply(c *change) (any, error) {
 	hlc := max(now, current.HLC+1)
 	switch ahead := time.Duration(current.HLC - now); {
 	case ahead <= MaxClockSkew:
-	case c.about.Protocol >= AnyTimeProtocol:
+	case c.about.Protocol >= raftprotocol.Handover:
 		hlc = now // the generation outranks the current version, so the wrong time need not be passed on
 	default:
 		return nil, ErrClock.withf("%s was last written %s ahead of this region's clock (the bound is %s): set the clock of this region, or of region %s", p.ObjectKey, ahead.Round(time.Second), MaxClockSkew, current.Region)
@@ -125,7 +126,7 @@ type MergeObjects struct {
 type MergeReport struct {
 	Adopted []catalog.ObjectKey `json:"adopted,omitempty"`
 	Dropped []catalog.ObjectKey `json:"dropped,omitempty"`
-	// Refused objects are out of bounds, or carry a clock more than [MaxClockSkew] ahead before [AnyTimeProtocol].
+	// Refused objects are out of bounds, or carry a clock more than [MaxClockSkew] ahead before [raftprotocol.Handover].
 	Refused []RefusedObject `json:"refused,omitempty"`
 }
 
@@ -164,7 +165,7 @@ func (s *State) refusal(o *catalog.Object, now time.Time) *RefusedObject {
 		rejected.Reason = "acknowledgements or actor out of bounds"
 	case !hasValidGeneration || o.Version.HLC < 0 || checkLabel("region", o.Version.Region) != nil:
 		rejected.Reason = "impossible version"
-	case skew > MaxClockSkew && (s.about.Protocol < AnyTimeProtocol || o.Version.HLC > maxHLC):
+	case skew > MaxClockSkew && (s.about.Protocol < raftprotocol.Handover || o.Version.HLC > maxHLC):
 		rejected.Skew = catalog.Duration(skew)
 		rejected.Reason = fmt.Sprintf("the clock of region %s is %s ahead (the bound is %s): set it right and write the object again", o.Version.Region, skew.Round(time.Second), MaxClockSkew)
 	default:
@@ -227,7 +228,7 @@ func (c *change) adopt(o catalog.Object, regions []string) bool {
 // tombstoneDropped reports whether a tombstone that supersedes o, or o itself, was dropped here.
 func (s *State) tombstoneDropped(o catalog.Object) bool {
 	v, ok := s.droppedTombstones.get(o.ObjectKey)
-	return ok && v.Compare(o.Version) >= 0 && (s.about.Protocol < AnyTimeProtocol || !s.reusesName(&o))
+	return ok && v.Compare(o.Version) >= 0 && (s.about.Protocol < raftprotocol.Handover || !s.reusesName(&o))
 }
 
 // mergeVersion returns the version that the region holds after seeing o, and whether it differs from old, which may be nil.

@@ -3,10 +3,9 @@ package state
 import (
 	"fmt"
 	"time"
-)
 
-// rollbackProtocol is the [Protocol] version that introduced [NoteRollback].
-const rollbackProtocol = 18
+	"github.com/federator/federator/catalog/raftprotocol"
+)
 
 // NoteRollback records that the region's data was put back from an older copy. The region then continues as after a restore:
 // it drops its join tokens, publishes nothing until [SetEpoch], and takes its objects from the other regions.
@@ -21,7 +20,7 @@ type NoteRollback struct {
 
 func (*NoteRollback) kind() Type { return typeNoteRollback }
 
-func (*NoteRollback) requiredProtocol() int { return rollbackProtocol }
+func (*NoteRollback) requiredProtocol() int { return raftprotocol.Rollback }
 
 func (n *NoteRollback) audit() (target, detail string) {
 	return fmt.Sprint("epoch ", n.Epoch), n.Evidence

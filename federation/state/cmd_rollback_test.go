@@ -3,6 +3,8 @@ package state
 import (
 	"testing"
 	"time"
+
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // A region in epoch 1 finds that it was started from an old copy of its data. It must drop its tokens, and publish nothing until
@@ -14,7 +16,7 @@ func TestNoteRollbackContinuesAsAfterARestore(t *testing.T) {
 	f.mustApply(&NoteRollback{Epoch: 1, Started: testTime, Evidence: "region eu holds version 1.9"})
 	about := f.state.About()
 	// ObjectsSuspect means that the objects must be refilled from other regions. The note raises the protocol to the one it requires.
-	if f.state.Publishes() || !about.ObjectsSuspect || about.Protocol != rollbackProtocol || len(f.state.Tokens()) > 0 {
+	if f.state.Publishes() || !about.ObjectsSuspect || about.Protocol != raftprotocol.Rollback || len(f.state.Tokens()) > 0 {
 		t.Errorf("got %+v with %d tokens; want a region without tokens that waits for an epoch and for its objects",
 			about, len(f.state.Tokens()))
 	}

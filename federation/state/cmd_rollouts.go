@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // maxRolloutWrites allows a rollout, a ballot and an active backend in one command.
@@ -31,7 +32,7 @@ type RolloutWrite struct {
 
 func (*PutRollout) kind() Type { return TypePutRollout }
 
-func (*PutRollout) requiredProtocol() int { return TrafficProtocol }
+func (*PutRollout) requiredProtocol() int { return raftprotocol.Traffic }
 
 func (p *PutRollout) audit() (target, detail string) {
 	if p.Detail == "" {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/brief"
 )
 
@@ -33,28 +34,28 @@ func (*PutSets) audit() (target, detail string) { return "", "" }
 // oldest, so the first match decides for a set.
 func (p *PutSets) requiredProtocol() int {
 	if slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return set.KeptName() != "" }) {
-		return KeptNameProtocol
+		return raftprotocol.Handover
 	}
 	if p.usesMultipleSources() || slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return len(set.Hosts) > 0 }) {
-		return MachineProtocol
+		return raftprotocol.Machines
 	}
 	need := MinProtocol
 	for i := range p.Upserts {
 		switch set := &p.Upserts[i]; {
 		case slices.ContainsFunc(set.Endpoints, hasSidecar):
-			return SidecarProtocol
+			return raftprotocol.Sidecars
 		case slices.ContainsFunc(set.Endpoints, hasSlot):
-			need = NetworkProtocol
+			need = raftprotocol.Networks
 		case set.Unexported:
-			need = max(need, TrafficProtocol)
+			need = max(need, raftprotocol.Traffic)
 		case len(set.Identities) > 0:
-			need = max(need, IdentitiesProtocol)
+			need = max(need, raftprotocol.Identities)
 		case set.Check != nil && set.Check.Detail != (catalog.CheckDetail{}):
-			need = max(need, ChecksProtocol)
+			need = max(need, raftprotocol.CheckDetails)
 		case set.Properties != nil:
-			need = max(need, PropertiesProtocol)
+			need = max(need, raftprotocol.Properties)
 		case set.AffinitySeconds != 0:
-			need = max(need, AffinityProtocol)
+			need = max(need, raftprotocol.Affinity)
 		}
 	}
 	return need

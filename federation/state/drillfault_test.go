@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // Replicas before protocol 19 do not know the Calls field. A drill or a schedule that sets it must require that protocol, and a
@@ -22,7 +23,7 @@ func TestCallBudgetRequiresTheFailoverProtocol(t *testing.T) {
 // Injected faults are newer than drills, so only a drill with a fault requires the newer protocol of its replicas.
 func TestDrillFaultRequiresTrafficProtocol(t *testing.T) {
 	plain, fault := versionOf(&StartDrill{}), versionOf(&StartDrill{Drill: catalog.Drill{Fault: &traffic.Fault{}}})
-	if plain != DrillProtocol || fault != TrafficProtocol {
-		t.Errorf("expected the protocols %d and %d, found %d and %d", DrillProtocol, TrafficProtocol, plain, fault)
+	if plain != raftprotocol.Drills || fault != raftprotocol.Traffic {
+		t.Errorf("expected the protocols %d and %d, found %d and %d", raftprotocol.Drills, raftprotocol.Traffic, plain, fault)
 	}
 }

@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // Protocol is the newest version of the state machine that this build understands, MinProtocol the oldest.
 const (
-	Protocol    = 20
-	MinProtocol = 1
+	Protocol    = raftprotocol.Newest
+	MinProtocol = raftprotocol.First
 )
 
 // MaxCommandBytes bounds one encoded command.

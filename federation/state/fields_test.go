@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // The fields of protocol 1 are compared with a list that must never change. During an upgrade, an older replica applies the
@@ -20,8 +22,8 @@ func TestCommandFieldsMatchTheirProtocol(t *testing.T) {
 	released := readFieldList(t, "testdata/protocol-1-fields.txt")
 	addedLater := map[string]bool{}
 	for _, protocol := range []int{
-		AffinityProtocol, PropertiesProtocol, ChecksProtocol, IdentitiesProtocol,
-		TrafficProtocol, NetworkProtocol, SidecarProtocol, MachineProtocol, KeptNameProtocol,
+		raftprotocol.Affinity, raftprotocol.Properties, raftprotocol.CheckDetails, raftprotocol.Identities,
+		raftprotocol.Traffic, raftprotocol.Networks, raftprotocol.Sidecars, raftprotocol.Machines, raftprotocol.Handover,
 	} {
 		maps.Copy(addedLater, readFieldList(t, fmt.Sprintf("testdata/protocol-%d-fields.txt", protocol)))
 	}

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
-// A set with identities is refused until the region's only replica is upgraded to IdentitiesProtocol. A wildcard is never valid.
+// A set with identities is refused until the region's only replica is upgraded to raftprotocol.Identities. A wildcard is never valid.
 func TestIdentitiesAreRefusedWithOlderReplica(t *testing.T) {
 	// The command writes two sets, and the second has the identities. The first has a TLS health check, which requires only
-	// ChecksProtocol, the version before IdentitiesProtocol. It is here to catch code that stops at the first set with a
+	// raftprotocol.CheckDetails, the version before raftprotocol.Identities. It is here to catch code that stops at the first set with a
 	// requirement.
 	putWithIdentities := func(ids ...string) *PutSets {
 		cmd := putWithCheck(catalog.CheckDetail{TLS: true})
@@ -20,11 +21,11 @@ func TestIdentitiesAreRefusedWithOlderReplica(t *testing.T) {
 	}
 	f := newProtocol1Fixture(t)
 	onlyReplica := replica("a", "west-1")
-	onlyReplica.MaxProtocol = ChecksProtocol
+	onlyReplica.MaxProtocol = raftprotocol.CheckDetails
 	f.mustApply(&UpdateReplica{onlyReplica})
 	f.mustRefuse(putWithIdentities("shop/cart"), ErrProtocol)
 	f.mustApply(putWithIdentities())
-	onlyReplica.MaxProtocol = IdentitiesProtocol
+	onlyReplica.MaxProtocol = raftprotocol.Identities
 	f.mustApply(&UpdateReplica{onlyReplica})
 	f.mustApply(putWithIdentities("shop/cart"))
 	if found := f.state.Set(putWithIdentities().Upserts[1].SetKey).Identities; !slices.Equal(found, []string{"shop/cart"}) {

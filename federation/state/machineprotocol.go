@@ -7,14 +7,6 @@ import (
 	"github.com/federator/federator/catalog"
 )
 
-// MachineProtocol is the [Protocol] version that introduced self-registering machines (hosts outside Kubernetes), sets with
-// several sources, host names, external services and maintenance. A command that uses them is refused until all replicas have
-// it.
-const MachineProtocol = 14
-
-// revocationProtocol is the [Protocol] version that introduced the revocation of one machine of a group.
-const revocationProtocol = 15
-
 // revokesMachines reports whether the command writes a machine group's token that lists revoked machines. An older replica would
 // ignore the list and admit them. Other regions may be older, because only the region that wrote a token accepts it.
 func (p *PutObject) revokesMachines() bool {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // A command with a field for self-registering machines must require the protocol version that introduced the field, so that it
@@ -20,11 +21,11 @@ func TestMachineFieldsRequireProtocol(t *testing.T) {
 		cmd  Command
 		want int
 	}{
-		"a registered endpoint":  {registered, MachineProtocol},
-		"a change of the source": {replacing, MachineProtocol},
-		"a token with a scope":   {token(`{"workload":"a/b","scope":{"cluster":"c"}}`), MachineProtocol},
-		"a group":                {token(`{"workload":"a/b","group":{"machines":2}}`), MachineProtocol},
-		"a revoked machine":      {token(`{"workload":"a/b","group":{"revoked":["00"]}}`), revocationProtocol},
+		"a registered endpoint":  {registered, raftprotocol.Machines},
+		"a change of the source": {replacing, raftprotocol.Machines},
+		"a token with a scope":   {token(`{"workload":"a/b","scope":{"cluster":"c"}}`), raftprotocol.Machines},
+		"a group":                {token(`{"workload":"a/b","group":{"machines":2}}`), raftprotocol.Machines},
+		"a revoked machine":      {token(`{"workload":"a/b","group":{"revoked":["00"]}}`), raftprotocol.MachineRevocation},
 		"a token with the word scope only in its description": {token(`{"workload":"a/b","description":"scope"}`), MinProtocol},
 	} {
 		if got := versionOf(c.cmd); got != c.want {

@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 func replicaIn(network, name string) catalog.Replica {
 	r := replica(name, "west-1")
-	r.Network, r.MaxProtocol = network, NetworkProtocol
+	r.Network, r.MaxProtocol = network, raftprotocol.Networks
 	return r
 }
 
@@ -19,8 +20,8 @@ func TestRegionKeepsTheNetworkOfItsFirstReplica(t *testing.T) {
 	found := createUSWest()
 	found.Replica = replicaIn("aws", "a")
 	f.mustApply(found)
-	if about := f.state.About(); about.Protocol != NetworkProtocol || about.Network != "aws" {
-		t.Fatalf("expected network aws and protocol %d, found %+v", NetworkProtocol, about)
+	if about := f.state.About(); about.Protocol != raftprotocol.Networks || about.Network != "aws" {
+		t.Fatalf("expected network aws and protocol %d, found %+v", raftprotocol.Networks, about)
 	}
 	for _, other := range []string{"", "gcp", catalog.DefaultNetwork, "Not A Label"} {
 		f.mustRefuse(&AdmitReplica{replicaIn(other, "b")}, ErrInvalid)
@@ -39,7 +40,7 @@ func TestRegionKeepsTheNetworkOfItsFirstReplica(t *testing.T) {
 }
 
 // Older replicas halt at fields that they do not know. So every command that carries a replica's network, even nested, or an
-// endpoint's slot must require NetworkProtocol.
+// endpoint's slot must require raftprotocol.Networks.
 func TestCommandsWithANetworkOrASlotNeedTheirProtocol(t *testing.T) {
 	named := replicaIn("aws", "a")
 	slotted := putSet("west-1", "kube", "checkout", "e1")
@@ -49,8 +50,8 @@ func TestCommandsWithANetworkOrASlotNeedTheirProtocol(t *testing.T) {
 		&RedeemToken{Admit: &AdmitReplica{named}}, &RedeemToken{Register: &RegisterRegion{Seed: &named}},
 		&MoveAuthority{Registry: []catalog.Region{{}, {Seed: &named}}}, &EnableSlots{}, slotted,
 	} {
-		if got := versionOf(cmd); got != NetworkProtocol {
-			t.Errorf("%T needs protocol %d, expected %d", cmd, got, NetworkProtocol)
+		if got := versionOf(cmd); got != raftprotocol.Networks {
+			t.Errorf("%T needs protocol %d, expected %d", cmd, got, raftprotocol.Networks)
 		}
 	}
 }

@@ -4,10 +4,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
-
-// TrafficProtocol is the [Protocol] version that introduced routes, traffic policies and access policies.
-const TrafficProtocol = catalog.TrafficProtocol
 
 // requiredProtocol returns the protocol of the object's kind and fields. A deletion is possible in every protocol.
 func (p *PutObject) requiredProtocol() int {
@@ -15,7 +13,7 @@ func (p *PutObject) requiredProtocol() int {
 		return MinProtocol
 	}
 	if p.revokesMachines() {
-		return revocationProtocol
+		return raftprotocol.MachineRevocation
 	}
 	return max(MinProtocol, p.Kind.ProtocolFor(p.Spec))
 }
@@ -46,14 +44,10 @@ func (s *State) ProtocolDue(adopting []catalog.Object) (due int) {
 	return due
 }
 
-// AnyTimeProtocol is the [Protocol] version from which a region can store and overwrite every version that is in effect. Under
-// earlier ones it refuses a version that is dated ahead of its clock, and one that reuses the name of a dropped tombstone.
-const AnyTimeProtocol = 20
-
 // NeedsAnyTime reports whether the region can neither change nor delete one of the objects in effect until it has raised its
-// protocol to [AnyTimeProtocol].
+// protocol to [raftprotocol.Handover].
 func (s *State) NeedsAnyTime(inEffect []*catalog.Object, now time.Time) bool {
-	if s.about.Protocol >= AnyTimeProtocol {
+	if s.about.Protocol >= raftprotocol.Handover {
 		return false
 	}
 	for _, o := range inEffect {

@@ -4,15 +4,16 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
-// An operator can write a route only once all replicas support TrafficProtocol. After that write, no replica can be downgraded.
+// An operator can write a route only once all replicas support raftprotocol.Traffic. After that write, no replica can be downgraded.
 func TestStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
 	key := catalog.ObjectKey{Kind: "httproute", Name: "shop/checkout"}
 	route := catalog.Object{ObjectKey: key, Spec: []byte("{}"), Version: catalog.ObjectVersion{Generation: 1, Region: "eu"}}
 	f := newProtocol1Fixture(t)
 	self := replica("a", "west-1")
-	self.MaxProtocol = TrafficProtocol - 1
+	self.MaxProtocol = raftprotocol.Traffic - 1
 	f.mustApply(&UpdateReplica{self})
 	f.mustRefuse(&PutObject{ObjectKey: key, Spec: route.Spec}, ErrProtocol)
 
@@ -21,7 +22,7 @@ func TestStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
 	f.mustApply(&MergeObjects{Objects: []catalog.Object{route}, Protocol: f.state.ProtocolDue([]catalog.Object{route})})
 	f.mustApply(&PutObject{ObjectKey: key, Deleted: true})
 
-	self.MaxProtocol = TrafficProtocol
+	self.MaxProtocol = raftprotocol.Traffic
 	f.mustApply(&UpdateReplica{self})
 	// The argument lists objects that are about to be adopted, so with nil ProtocolDue considers only the stored ones.
 	// The only route is deleted, so the result is 0: the region need not raise its protocol.
@@ -29,11 +30,11 @@ func TestStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
 		t.Errorf("expected no protocol for a deleted route, found %d", due)
 	}
 	f.mustApply(&PutObject{ObjectKey: key, Spec: route.Spec})
-	self.MaxProtocol = TrafficProtocol - 1
+	self.MaxProtocol = raftprotocol.Traffic - 1
 	f.mustRefuse(&UpdateReplica{self}, ErrProtocol)
 }
 
-// The pathParsing field of an access policy requires protocol 11, one above NetworkProtocol; the same word as a value does not.
+// The pathParsing field of an access policy requires protocol 11, one above raftprotocol.Networks; the same word as a value does not.
 // Once such a policy is stored, the replica cannot be downgraded.
 func TestPathParsingRequiresProtocol11(t *testing.T) {
 	for key, spec := range map[catalog.ObjectKey]string{
@@ -42,7 +43,7 @@ func TestPathParsingRequiresProtocol11(t *testing.T) {
 	} {
 		f := newProtocol1Fixture(t)
 		self := replica("a", "west-1")
-		self.MaxProtocol = NetworkProtocol
+		self.MaxProtocol = raftprotocol.Networks
 		f.mustApply(&UpdateReplica{self})
 		f.mustApply(&PutObject{ObjectKey: key, Spec: []byte(`{"deny":[{"name":"pathParsing"}]}`)})
 		f.mustRefuse(&PutObject{ObjectKey: key, Spec: []byte(spec)}, ErrProtocol)
@@ -54,7 +55,7 @@ func TestPathParsingRequiresProtocol11(t *testing.T) {
 			t.Errorf("%s: expected protocol 11 to be due at its adoption, found %d", key, due)
 		}
 		f.mustApply(&PutObject{ObjectKey: key, Spec: []byte(spec)})
-		self.MaxProtocol = NetworkProtocol
+		self.MaxProtocol = raftprotocol.Networks
 		f.mustRefuse(&UpdateReplica{self}, ErrProtocol)
 	}
 }
@@ -75,13 +76,13 @@ func TestAdoptedAccessPolicyPutsItsProtocolInForce(t *testing.T) {
 			f.mustApply(&MergeObjects{Objects: policy})
 			adopting = nil
 		}
-		self.MaxProtocol = TrafficProtocol
+		self.MaxProtocol = raftprotocol.Traffic
 		f.mustApply(&UpdateReplica{self})
 		// ProtocolDue returns the protocol to which the stored and the given objects raise the region, or 0 if it stays the same.
 		f.mustApply(&MergeObjects{Objects: adopting, Protocol: f.state.ProtocolDue(adopting)})
-		if found := f.state.About().Protocol; found != TrafficProtocol || f.state.ProtocolDue(nil) != 0 {
+		if found := f.state.About().Protocol; found != raftprotocol.Traffic || f.state.ProtocolDue(nil) != 0 {
 			t.Errorf("adopted before the upgrade: %t; expected protocol %d and nothing more due, found %d",
-				adoptedBeforeUpgrade, TrafficProtocol, found)
+				adoptedBeforeUpgrade, raftprotocol.Traffic, found)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"pgregory.net/rapid"
 )
 
@@ -231,15 +232,15 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 // DropObjects discards only the exact version that it names. It leaves no tombstone, so generation 1 can follow generation 9.
 func TestDropObjectsAllowsOlderVersion(t *testing.T) {
 	f := newProtocol1Fixture(t)
-	f.mustApply(&UpdateReplica{newerReplica("a")}) // DropObjects requires TrustProtocol, and raises the region to it
+	f.mustApply(&UpdateReplica{newerReplica("a")}) // DropObjects requires raftprotocol.RegionTrust, and raises the region to it
 	// These are two versions of the policy "default": generation 9 by eu-central, and generation 1 by asia-east.
 	rejected, good := object("default", "eu-central", 9, testTime), object("default", "asia-east", 1, testTime)
 	f.mergeObjects(allRegions, rejected)
 
 	// Naming a version that is not stored drops nothing.
 	f.mustApply(&DropObjects{Objects: []HeldObject{{good.ObjectKey, good.Version}}})
-	if f.state.Object(rejected.ObjectKey) == nil || f.state.About().Protocol != TrustProtocol {
-		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", TrustProtocol, f.state.About().Protocol)
+	if f.state.Object(rejected.ObjectKey) == nil || f.state.About().Protocol != raftprotocol.RegionTrust {
+		t.Fatalf("expected another version than the named one to stay, and protocol %d; found %d", raftprotocol.RegionTrust, f.state.About().Protocol)
 	}
 
 	// Naming the stored version drops it.

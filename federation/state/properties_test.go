@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 func putWithProperties(p *catalog.Properties) *PutSets {
@@ -15,13 +16,13 @@ func putWithProperties(p *catalog.Properties) *PutSets {
 	return cmd
 }
 
-// A command requires the newest protocol version that any of its fields needs. Properties need PropertiesProtocol. putWithProperties
-// also sets session affinity, so without properties the command still requires AffinityProtocol, an earlier version.
+// A command requires the newest protocol version that any of its fields needs. Properties need raftprotocol.Properties. putWithProperties
+// also sets session affinity, so without properties the command still requires raftprotocol.Affinity, an earlier version.
 func TestPropertiesRequireProtocol(t *testing.T) {
 	for _, c := range []struct {
 		properties *catalog.Properties
 		want       int
-	}{{nil, AffinityProtocol}, {&catalog.Properties{NodeLocal: true}, PropertiesProtocol}} {
+	}{{nil, raftprotocol.Affinity}, {&catalog.Properties{NodeLocal: true}, raftprotocol.Properties}} {
 		env, err := NewEnvelope(Meta{ID: "x", Time: testTime}, putWithProperties(c.properties))
 		if err != nil || env.Version != c.want {
 			t.Errorf("properties %v: expected protocol %d, found %d, %v", c.properties, c.want, env.Version, err)
@@ -29,7 +30,7 @@ func TestPropertiesRequireProtocol(t *testing.T) {
 	}
 }
 
-// A set with properties is refused until the region's only replica is upgraded to PropertiesProtocol. An oversized annotation
+// A set with properties is refused until the region's only replica is upgraded to raftprotocol.Properties. An oversized annotation
 // and a malformed label are never valid.
 func TestPropertiesAreRefusedWithOlderReplica(t *testing.T) {
 	properties := &catalog.Properties{
@@ -39,19 +40,19 @@ func TestPropertiesAreRefusedWithOlderReplica(t *testing.T) {
 	}
 	f := newProtocol1Fixture(t)
 	onlyReplica := replica("a", "west-1")
-	onlyReplica.MaxProtocol = AffinityProtocol
+	onlyReplica.MaxProtocol = raftprotocol.Affinity
 	f.mustApply(&UpdateReplica{onlyReplica})
 	f.mustRefuse(putWithProperties(properties), ErrProtocol)
 	f.mustApply(putWithProperties(nil))
-	onlyReplica.MaxProtocol = PropertiesProtocol
+	onlyReplica.MaxProtocol = raftprotocol.Properties
 	f.mustApply(&UpdateReplica{onlyReplica})
 	f.mustApply(putWithProperties(properties))
 	key := putWithProperties(nil).Upserts[0].SetKey
 	if got := f.state.Set(key).Properties; !got.Equal(properties) || !maps.Equal(got.Labels, properties.Labels) {
 		t.Fatalf("got the properties %+v, want %+v", got, properties)
 	}
-	if got := f.state.About().Protocol; got != PropertiesProtocol {
-		t.Fatalf("got protocol %d, want %d", got, PropertiesProtocol)
+	if got := f.state.About().Protocol; got != raftprotocol.Properties {
+		t.Fatalf("got protocol %d, want %d", got, raftprotocol.Properties)
 	}
 	f.mustRefuse(putWithProperties(&catalog.Properties{
 		Annotations: map[string]string{"a": strings.Repeat("x", catalog.MaxAnnotationBytes+1)},

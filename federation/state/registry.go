@@ -3,6 +3,8 @@ package state
 import (
 	"reflect"
 	"sync"
+
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // The types of the commands, as they are written in the log.
@@ -98,33 +100,6 @@ func allCommands() []Command {
 	}
 }
 
-// DrillProtocol is the [Protocol] version that introduced drills.
-const DrillProtocol = 2
-
-// AffinityProtocol is the [Protocol] version that introduced the session affinity of endpoint sets.
-const AffinityProtocol = 3
-
-// PropertiesProtocol is the [Protocol] version that introduced the properties of endpoint sets.
-const PropertiesProtocol = 4
-
-// ChecksProtocol is the [Protocol] version that introduced the details of health checks.
-const ChecksProtocol = 5
-
-// IdentitiesProtocol is the [Protocol] version that introduced the identities of endpoint sets.
-const IdentitiesProtocol = 6
-
-// RotationProtocol is the [Protocol] version that introduced the rotation of keys.
-const RotationProtocol = 7
-
-// TrustProtocol is the [Protocol] version that introduced the limits on what one region accepts from another.
-const TrustProtocol = 8
-
-// SidecarProtocol is the [Protocol] version that introduced [catalog.Endpoint.Sidecar].
-const SidecarProtocol = 12
-
-// KeptNameProtocol is the [Protocol] version that introduced [catalog.Properties.KeptName].
-const KeptNameProtocol = 20
-
 // versionOf returns the protocol that a command requires. Most require protocol 1. A newer
 // command, or an old one with a newer field, either has a requiredProtocol method or is listed here.
 func versionOf(cmd Command) int {
@@ -133,11 +108,11 @@ func versionOf(cmd Command) int {
 	}
 	switch cmd.kind() {
 	case TypeStartDrill, TypeAdvanceDrill, TypeCastBallot, TypeMarkBallot, TypePutSamples:
-		return DrillProtocol
+		return raftprotocol.Drills
 	case TypeReplaceKey:
-		return RotationProtocol
+		return raftprotocol.Rotation
 	case TypeDropObjects:
-		return TrustProtocol
+		return raftprotocol.RegionTrust
 	}
 	return MinProtocol
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // A rollout's objects are named ID@REGION. The local region, us-west, may write only its own, only of the rollout kinds, and
@@ -16,8 +17,8 @@ func TestPutRolloutChecksWriterAndGeneration(t *testing.T) {
 	put := func(writes ...RolloutWrite) *PutRollout { return &PutRollout{Rollout: "r", Writes: writes} }
 	f := newUpgradedFixture(t)
 	f.mustApply(put(write(catalog.KindRolloutBallot, "r@us-west", 0)))
-	if f.state.About().Protocol != TrafficProtocol {
-		t.Errorf("expected protocol %d to be in force, found %d", TrafficProtocol, f.state.About().Protocol)
+	if f.state.About().Protocol != raftprotocol.Traffic {
+		t.Errorf("expected protocol %d to be in force, found %d", raftprotocol.Traffic, f.state.About().Protocol)
 	}
 	// The last argument is the generation that the writer has seen. The ballot is now at generation 1, so 0 is out of date.
 	f.mustRefuse(put(write(catalog.KindRolloutRun, "r@us-west", 0), write(catalog.KindRolloutBallot, "r@us-west", 0)), ErrConflict)

@@ -121,9 +121,6 @@ func (k keysServer) Create(ctx context.Context, r *acmepb.KeyRequest) (*acmepb.K
 	if k.service.Zone.Zone == "" {
 		return nil, apierror.Unmet("NO_ZONE", "this replica has no public zone; set publicDNS.zone and publicDNS.updateListen in its configuration")
 	}
-	if err := k.service.RequireProtocol(zonerecords.Protocol); err != nil {
-		return nil, apierror.Refused(err)
-	}
 	created := key{Name: name.String(), Secret: make([]byte, secretBytes), Created: time.Now().UTC().Truncate(time.Second)}
 	_, _ = rand.Read(created.Secret) // it never fails
 	err = k.service.changeKeys(ctx, &state.Audit{Action: "acme-key-create", Target: created.Name}, func(keys []key) ([]key, error) {

@@ -45,8 +45,6 @@ type Config struct {
 	Vault    Vault
 	// Caller names the operator of a call, for the audit trail.
 	Caller func(context.Context) state.Meta
-	// RequireProtocol returns an error unless the replicas of all regions understand a protocol.
-	RequireProtocol func(int) error
 	// Replicas returns those of all regions, and Connect a connection to one that stays open.
 	Replicas func() []catalog.Replica
 	Connect  func(catalog.Replica) (*grpc.ClientConn, error)

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/gatewayapi"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgepolicy"
 	"github.com/federator/federator/kinds"
@@ -23,7 +24,7 @@ import (
 
 // gatewayAPIKind declares a kind that only ingress gateways read. check validates a spec in a namespace.
 func gatewayAPIKind[Object, T any](info kinds.Info, check func(string, *T) gatewayapi.Problems, columns ...kinds.Column[T]) *kinds.Kind {
-	info.Protocol = traffic.IngressProtocol
+	info.Protocol = raftprotocol.Ingress
 	info.Kubernetes = kinds.Resource{Component: kindindex.Ingress, Object: reflect.TypeFor[Object]()}
 	return kinds.Declare(kinds.Declaration[T]{
 		Info:     info,

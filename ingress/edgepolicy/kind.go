@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 )
 
@@ -25,7 +26,7 @@ func Declaration() *kinds.Kind {
 			Namespaced:  true,
 			DottedNames: true,
 			Role:        catalog.RoleOperator,
-			Protocol:    traffic.IngressProtocol,
+			Protocol:    raftprotocol.Ingress,
 			Values:      kindindex.EdgeValues,
 			MaxSpec:     1 << 20, // room for 20,000 IPv6 networks
 			Kubernetes:  kinds.Resource{Component: kindindex.Ingress},

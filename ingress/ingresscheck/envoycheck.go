@@ -24,8 +24,6 @@ const (
 	firstEnvoyWithin = 5 * time.Minute
 	// warnOfLossFor is how long a cluster is expected to get its Envoys back while other clusters serve the Gateway.
 	warnOfLossFor = time.Hour
-	// presenceProtocol is the Raft protocol of the first release that writes a [Presence].
-	presenceProtocol = 16
 )
 
 // Unserved finds the Gateways without Envoys in the records of all clusters.
@@ -42,7 +40,7 @@ type presenceIn struct {
 // Examine implements [feature.Snapshot].
 func (u Unserved) Examine(facts *feature.Facts) []feature.Examination {
 	e := feature.Examination{Name: Name + " and their Envoys", Area: feature.Services}
-	complete := !slices.ContainsFunc(facts.Replicas, func(r *catalog.Replica) bool { return r.MaxProtocol < presenceProtocol })
+	complete := true
 	applied := map[traffic.Name][]presenceIn{}
 	for _, record := range feature.Records[Presence](facts, PresenceKind) {
 		complete = complete && len(record.Entries) < maxPresences

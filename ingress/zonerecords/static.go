@@ -10,13 +10,11 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/publiczone"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 )
 
 const (
-	// Protocol is the Raft protocol that came with these records.
-	Protocol = 17
-
 	staticKind catalog.ObjectKind = "dnsrecord"
 
 	maxValues, maxText, maxName = 16, 1024, 253
@@ -47,7 +45,9 @@ type CAA struct {
 // Declaration declares the kind. Only admins write it, because a record can get a certificate for a name.
 func Declaration() *kinds.Kind {
 	return kinds.Declare(kinds.Declaration[Static]{
-		Info:     kinds.Info{Name: "DNSRecord", Plural: "dnsrecords", StoredAs: staticKind, Role: catalog.RoleAdmin, Protocol: Protocol},
+		Info: kinds.Info{
+			Name: "DNSRecord", Plural: "dnsrecords", StoredAs: staticKind, Role: catalog.RoleAdmin, Protocol: raftprotocol.Defaults,
+		},
 		Required: []string{"name"},
 		Validate: func(name string, s Static) []error {
 			return append(kinds.SplitErrors(catalog.ValidateLabel("name", name)), s.validate()...)

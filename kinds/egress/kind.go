@@ -5,12 +5,10 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/kinds"
 )
-
-// Protocol is the Raft protocol that came with egress policies and external services.
-const Protocol = 14
 
 // Declaration declares the kind. Operators apply the policies of machines. Those of pods stay in their cluster.
 func Declaration() *kinds.Kind {
@@ -22,7 +20,7 @@ func Declaration() *kinds.Kind {
 			Namespaced:  true,
 			DottedNames: true,
 			Role:        catalog.RoleAdmin,
-			Protocol:    Protocol,
+			Protocol:    raftprotocol.Machines,
 			Kubernetes:  kinds.Resource{Component: kindindex.Sidecars},
 		},
 		Validate: func(_ string, p Policy) []error { return p.Validate() },

@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/defaults"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kinds/egress"
 )
@@ -29,7 +30,7 @@ func FederationPolicyKind() *kinds.Kind {
 			Plural:     "federationpolicies",
 			Aliases:    []string{"fedpol"},
 			Role:       catalog.RoleAdmin,
-			Protocol:   defaults.Protocol,
+			Protocol:   raftprotocol.Defaults,
 			Kubernetes: kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(defaults.FederationPolicy)},
 		},
 		Validate: validateFederationPolicy,
@@ -83,7 +84,7 @@ func NamespacePolicyKind() *kinds.Kind {
 			Namespaced:  true,
 			DottedNames: true,
 			Role:        catalog.RoleAdmin,
-			Protocol:    defaults.Protocol,
+			Protocol:    raftprotocol.Defaults,
 			Kubernetes:  kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(defaults.NamespacePolicy)},
 		},
 		Required: []string{"mtls"},

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/kinds"
 )
@@ -23,7 +24,7 @@ func AccessPolicyKind() *kinds.Kind {
 	return kinds.Declare(kinds.Declaration[access.Policy]{
 		Info: kinds.Info{
 			Name: string(access.AccessPolicy), Plural: "accesspolicies", Aliases: []string{"ap"}, Namespaced: true, DottedNames: true,
-			StoredAs: catalog.KindAccessPolicy, Role: catalog.RoleAdmin, Protocol: traffic.Protocol,
+			StoredAs: catalog.KindAccessPolicy, Role: catalog.RoleAdmin, Protocol: raftprotocol.Traffic,
 			Kubernetes: kinds.Resource{Component: kindindex.Core, CopiedAs: catalog.KindClusterAccessPolicy},
 		},
 		Validate: func(_ string, p access.Policy) []error { return p.Validate() },
@@ -114,7 +115,7 @@ func TelemetryPolicyKind() *kinds.Kind {
 			Namespaced:  true,
 			DottedNames: true,
 			Role:        catalog.RoleOperator,
-			Protocol:    traffic.Protocol,
+			Protocol:    raftprotocol.Traffic,
 			Values:      kindindex.GatewayTargets,
 			Kubernetes:  kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(traffic.TelemetryPolicy)},
 			Ingress:     kinds.IngressMerges,
@@ -138,7 +139,7 @@ func TrafficPolicyKind() *kinds.Kind {
 			Namespaced:  true,
 			DottedNames: true,
 			Role:        catalog.RoleOperator,
-			Protocol:    traffic.Protocol,
+			Protocol:    raftprotocol.Traffic,
 			Kubernetes:  kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(traffic.TrafficPolicy)},
 			Ingress:     kinds.IngressMerges,
 		},

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/gatewayapi"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 )
 
@@ -33,7 +34,7 @@ func routeKind[Object, S, Printed any](
 			Name:       string(kind),
 			Plural:     kind.StoredAs() + "s",
 			Role:       catalog.RoleOperator,
-			Protocol:   traffic.Protocol,
+			Protocol:   raftprotocol.Traffic,
 			Values:     kindindex.GatewayReferences,
 			Kubernetes: kinds.Resource{Component: kindindex.Core, CopiedAs: copiedAs(kind), Object: reflect.TypeFor[Object]()},
 			Ingress:    kinds.IngressRoutes,
@@ -102,7 +103,7 @@ func ReferenceGrantKind() *kinds.Kind {
 			Plural:   "referencegrants",
 			Aliases:  []string{"refgrant", "refgrants"},
 			Role:     catalog.RoleOperator,
-			Protocol: traffic.Protocol,
+			Protocol: raftprotocol.Traffic,
 			Values:   kindindex.GatewayReferences,
 			Kubernetes: kinds.Resource{
 				Component: kindindex.Core,

@@ -51,9 +51,6 @@ func (r *Restorer) IsWriting() bool { return r.writing.Load() }
 
 // Restore copies the registered endpoints from the region with the newest copy. After an error, call it again.
 func (r *Restorer) Restore(ctx context.Context) error {
-	if !r.Region.Understands(state.MachineProtocol) {
-		return nil
-	}
 	copied, err := r.fetchNewest(ctx)
 	if err != nil {
 		if r.unanswered++; r.unanswered < maxAttempts {
@@ -82,7 +79,7 @@ func (r *Restorer) Restore(ctx context.Context) error {
 			continue
 		}
 		switch err := r.write(ctx, key, copied.sets[key], gone, terms); {
-		case errors.Is(err, state.ErrInvalid), errors.Is(err, state.ErrProtocol), errors.Is(err, state.ErrSourceTaken):
+		case errors.Is(err, state.ErrInvalid), errors.Is(err, state.ErrSourceTaken):
 			// Another attempt would be rejected too, and one service must not keep the whole region from publishing.
 			r.Log.Warn("continuing without the endpoints that machines have registered for a service since the backup",
 				"service", key.Service, "cluster", key.Cluster, "error", err)

@@ -48,9 +48,7 @@ type Config struct {
 	Catalog *catalog.Catalog
 	Tokens  Tokens
 	// Owner returns the name of the local cluster's health owner.
-	Owner func() string
-	// Upgraded reports whether all replicas of the region can store registered endpoints.
-	Upgraded  func() bool
+	Owner     func() string
 	HasLeader func() bool
 	// CatchUp waits until the catalog has all changes that the region has committed.
 	CatchUp func(context.Context) error

@@ -103,10 +103,6 @@ func (k *Keeper) authenticate(ctx context.Context, s *session, mayAskLeader func
 	if err != nil {
 		return hello, grant, err
 	}
-	if !k.Upgraded() {
-		return hello, grant, fmt.Errorf("region %s cannot register machines until all its replicas run this release; "+
-			"federator members lists their releases", k.Self.Region)
-	}
 	local, stop := context.WithCancel(ctx)
 	stop()
 	grant, err = k.Tokens.Authenticate(local, hello.Proof, challenge)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/maintenance"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 )
 
@@ -18,7 +19,7 @@ func Declaration() *kinds.Kind {
 	return kinds.Declare(kinds.Declaration[maintenance.Spec]{
 		Info: kinds.Info{
 			Name: KindName, Plural: "maintenances",
-			StoredAs: maintenance.StoredAs, Role: catalog.RoleOperator, Protocol: maintenance.Protocol, OnlyApplyChecks: true,
+			StoredAs: maintenance.StoredAs, Role: catalog.RoleOperator, Protocol: raftprotocol.Machines, OnlyApplyChecks: true,
 		},
 		Required: []string{"endpoint", "reason"},
 		Validate: validateMaintenance,

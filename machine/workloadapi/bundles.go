@@ -3,7 +3,6 @@ package workloadapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -88,10 +87,7 @@ func (s *Server) refresh(ctx context.Context) error {
 		return err
 	}
 	answer, err := s.agent.GetBundles(ctx, request)
-	switch {
-	case errors.Is(err, errors.ErrUnsupported):
-		return nil
-	case err != nil, answer.GetVersion() == known.version:
+	if err != nil || answer.GetVersion() == known.version {
 		return err
 	}
 	next := &bundles{version: answer.GetVersion()}

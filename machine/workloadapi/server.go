@@ -54,8 +54,7 @@ type Server struct {
 	changed chan struct{} // is closed by the next change of either
 }
 
-// Agent makes the calls to the replicas. If a replica is too old for a call, the error wraps
-// [errors.ErrUnsupported].
+// Agent makes the calls to the replicas.
 type Agent struct {
 	IssueJWT   func(context.Context, *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error)
 	GetBundles func(context.Context, *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error)

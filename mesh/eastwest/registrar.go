@@ -32,9 +32,7 @@ type Registrar struct {
 	// Balancer returns the addresses of the load balancer in front of a cluster's gateways. known is
 	// false if this replica cannot tell.
 	Balancer func(cluster string) (addresses []string, known bool)
-	// Supported returns an error unless every replica of the federation supports gateways.
-	Supported func() error
-	Log       *slog.Logger
+	Log      *slog.Logger
 
 	streams map[gatewayID]*stream
 }
@@ -95,9 +93,6 @@ func (r *Registrar) register(ctx context.Context, g catalog.Gateway, s *stream) 
 	g.Withdrawn, g.Advertise = isNew || stored.Withdrawn, r.advertised(&g, stored)
 	differs := isNew || g.Cluster != stored.Cluster || !slices.Equal(g.Advertise, stored.Advertise)
 	if differs || g.Withdrawn && time.Since(s.refreshed) >= refreshEvery {
-		if err := r.Supported(); err != nil {
-			return err
-		}
 		if err := put(ctx, r.Raft, key, versionOf(object), g); err != nil {
 			return err
 		}

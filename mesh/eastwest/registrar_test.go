@@ -1,7 +1,6 @@
 package eastwest
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,19 +8,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 )
-
-func TestRegistrationWaitsForOlderReplicas(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.locked(func() { w.unsupported = errors.New("upgrade west/b first") })
-		w.connect(named("g", 1))
-		w.expectAlways(5*time.Second, "not registered", func() bool { return w.stored("g") == nil })
-		if n := w.logged("upgrade west/b first"); n != 1 {
-			t.Errorf("the reason was logged %d times, want once", n)
-		}
-		w.locked(func() { w.unsupported = nil })
-		w.expectAfter(0, time.Second, "registered", func() bool { return w.stored("g") != nil })
-	})
-}
 
 func TestTheBalancersAddressesAreFollowed(t *testing.T) {
 	inWorld(t, func(w *world) {

@@ -51,7 +51,6 @@ type world struct {
 	ready, path map[string]behavior // by address; a gateway answers unless it is listed
 	streams     []catalog.Gateway
 	balancer    []string // nil stands for unknown
-	unsupported error
 	clockAhead  time.Duration
 }
 
@@ -79,9 +78,8 @@ func inWorld(t *testing.T, test func(*world)) {
 func (w *world) registrar() *Registrar {
 	return &Registrar{
 		Region: "west", Monitor: w.monitor, Raft: w, Changed: w.changed, Log: w.logger(),
-		Streams:   func() (all []catalog.Gateway) { w.locked(func() { all = slices.Clone(w.streams) }); return all },
-		Balancer:  func(string) (at []string, known bool) { w.locked(func() { at = w.balancer }); return at, at != nil },
-		Supported: func() (err error) { w.locked(func() { err = w.unsupported }); return err },
+		Streams:  func() (all []catalog.Gateway) { w.locked(func() { all = slices.Clone(w.streams) }); return all },
+		Balancer: func(string) (at []string, known bool) { w.locked(func() { at = w.balancer }); return at, at != nil },
 	}
 }
 

@@ -2,7 +2,6 @@ package enroll
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -14,8 +13,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/port"
@@ -37,7 +34,7 @@ func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req 
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkKnowsNetworks(hello, r.Replica.Network), checkKnowsQualifiedNames(hello, r.Replica)); err != nil {
+	if err := checkRelease("the replica at "+address, int(hello.GetMaxProtocol())); err != nil {
 		return nil, err
 	}
 	j.reportProgress("requesting to join")
@@ -52,16 +49,6 @@ func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req 
 	result.Skew = skew
 	result.Address = address
 	return result, nil
-}
-
-// checkKnowsQualifiedNames refuses a server of an older release, which would admit two Kubernetes clusters under one cluster name.
-func checkKnowsQualifiedNames(hello *pb.HelloResponse, r catalog.Replica) error {
-	if !kubenames.IsQualified(r.Cluster, r.Name) || hello.GetMaxProtocol() >= kubenames.SharedRegionProtocol {
-		return nil
-	}
-	return &remoteError{sentinel: ErrIncompatible, message: fmt.Sprintf(
-		"region %s runs release %.64q, which supports only one Kubernetes cluster in a region; upgrade its replicas first",
-		hello.GetRegion(), hello.GetBuild())}
 }
 
 // explainLoopback adds a hint to a connection error if the token's address is a loopback address, which only works on one

@@ -78,7 +78,7 @@ var wire = []struct {
 	{ErrClusterOwned, codes.AlreadyExists, "CLUSTER_OWNED"},
 	{ErrRegionRemoved, codes.FailedPrecondition, "REGION_REMOVED"},
 	{ErrRegionFounded, codes.Aborted, "REGION_FOUNDED"},
-	{ErrIncompatible, codes.FailedPrecondition, "INCOMPATIBLE"},
+	{ErrIncompatible, codes.FailedPrecondition, rpc.ReasonIncompatible},
 	{ErrLimit, codes.FailedPrecondition, "LIMIT_REACHED"},
 	{ErrRevoked, codes.PermissionDenied, "REVOKED"},
 	{ErrUnknownReplica, codes.NotFound, "UNKNOWN_REPLICA"},

@@ -47,7 +47,7 @@ func TestHostileRequestsAreRefusedBeforeTheBackendSeesThem(t *testing.T) {
 		"control characters in build":    func(req *pb.EnrollRequest) { req.Replica.Build = "\x1b[2J" },
 		"huge address":                   func(req *pb.EnrollRequest) { req.Replica.PeerAddress = strings.Repeat("a", 9999) + ":1" },
 		"no recipient":                   func(req *pb.EnrollRequest) { req.Replica.Recipient = "age1nonsense" },
-		"minimum protocol above maximum": func(req *pb.EnrollRequest) { req.Replica.MinProtocol = 7 }, // the maximum is 1
+		"minimum protocol above maximum": func(req *pb.EnrollRequest) { req.Replica.MinProtocol = req.Replica.MaxProtocol + 1 },
 	}
 	for name, change := range tests {
 		req := validRequest()

@@ -24,17 +24,6 @@ type Neighbor struct {
 	Prefixes []netip.Prefix
 }
 
-// checkKnowsNetworks refuses a server of an older release, which would drop the name of the network
-// and admit the replica to the default network.
-func checkKnowsNetworks(hello *pb.HelloResponse, network string) error {
-	if network == "" || network == catalog.DefaultNetwork || hello.GetMaxProtocol() >= catalog.NetworkProtocol {
-		return nil
-	}
-	return &remoteError{sentinel: ErrIncompatible, message: fmt.Sprintf(
-		"cannot join network %s: this replica of region %s supports only protocol %d, and networks require protocol %d; upgrade every replica of every region first, and then use the same token again",
-		network, hello.GetRegion(), hello.GetMaxProtocol(), catalog.NetworkProtocol)}
-}
-
 // checkNetwork checks that a replica was admitted to the network that it asked for, if any.
 func checkNetwork(admitted string, r *catalog.Replica) error {
 	if admitted != "" {
@@ -43,7 +32,7 @@ func checkNetwork(admitted string, r *catalog.Replica) error {
 		}
 	}
 	if found := cmp.Or(admitted, catalog.DefaultNetwork); r.Network != "" && r.Network != found {
-		return fmt.Errorf("expected region %s in network %s, found it in network %s; check that no replica runs an older release",
+		return fmt.Errorf("expected region %s in network %s, found it in network %s",
 			r.Region, r.Network, found)
 	}
 	return nil

@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/token"
@@ -24,11 +21,10 @@ type Replicas struct {
 	Addresses   []string         `json:"addresses"`
 }
 
-// Ask verifies and calls each replica in turn, until one accepts or rejects the call. The
-// error wraps [errors.ErrUnsupported] if a replica's release does not know the call.
+// Ask verifies and calls each replica in turn, until one accepts or rejects the call.
 func (j *Joiner) Ask(ctx context.Context, to Replicas, call func(context.Context, pb.EnrollmentClient) error) error {
 	return j.ask(ctx, to, func(ctx context.Context, client pb.EnrollmentClient, _ *serverVerifier, _ string) error {
-		return fromCall(call(ctx, client))
+		return FromStatus(call(ctx, client))
 	})
 }
 
@@ -47,13 +43,6 @@ func (j *Joiner) ask(ctx context.Context, to Replicas, call verifiedCall) error 
 		}
 		return call(ctx, client, verifier, address)
 	})
-}
-
-func fromCall(err error) error {
-	if status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("%w: %w: this replica runs an older release", ErrUnavailable, errors.ErrUnsupported)
-	}
-	return FromStatus(err)
 }
 
 // Machine is the state of a machine that has a token. Each response updates it.
@@ -111,7 +100,7 @@ func (j *Joiner) asMachine(ctx context.Context, m *Machine, req *pb.MachineSVIDR
 	return j.ask(ctx, m.Replicas, func(ctx context.Context, client pb.EnrollmentClient, verifier *serverVerifier, address string) error {
 		answer, err := client.MachineSVID(ctx, req)
 		if err != nil {
-			return fromCall(err)
+			return FromStatus(err)
 		}
 		trust, err := verifier.trustFrom(answer.GetTrustList())
 		if err != nil {

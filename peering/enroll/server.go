@@ -164,6 +164,9 @@ func (s *Server) enroll(ctx context.Context, req *pb.EnrollRequest) (*pb.EnrollR
 	if err := s.checkToken(ctx, req.GetSecret(), &a); err != nil {
 		return nil, err
 	}
+	if err := checkRelease("the joining replica "+a.Replica.Name, a.Replica.MaxProtocol); err != nil {
+		return nil, err
+	}
 	if err := s.backend.Check(ctx, a); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 )
@@ -125,4 +126,12 @@ func parseCSR(trustDomain string, der []byte, region, name string) (*identity.Re
 		return nil, fmt.Errorf("certificate request: expected the identity %s, found %s", want, csr.ID)
 	}
 	return csr, nil
+}
+
+// checkRelease returns an [ErrIncompatible] if the other side of a join is too old.
+func checkRelease(peer string, highest int) error {
+	if err := raftprotocol.CheckPeer(peer, highest); err != nil {
+		return &remoteError{sentinel: ErrIncompatible, message: err.Error()}
+	}
+	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/enroll"
@@ -54,7 +55,7 @@ func (r *region) Describe() enroll.Description {
 		Cluster:     "west-1",
 		Epoch:       1,
 		MinProtocol: 1,
-		MaxProtocol: 1,
+		MaxProtocol: raftprotocol.Newest,
 		Build:       "test",
 	}
 }
@@ -283,7 +284,7 @@ func request(t testing.TB, region, cluster, name string) enroll.Request {
 		Key: key(t), IntermediateKey: key(t),
 		Replica: catalog.Replica{
 			Name: name, Region: region, Cluster: cluster, Zone: "a", DiskID: "d1", Recipient: seal.Recipient(),
-			PeerAddress: "10.0.0.9:7443", GossipAddress: "10.0.0.9:7946", MinProtocol: 1, MaxProtocol: 1, Build: "test",
+			PeerAddress: "10.0.0.9:7443", GossipAddress: "10.0.0.9:7946", MinProtocol: 1, MaxProtocol: raftprotocol.Newest, Build: "test",
 		},
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 
 	"google.golang.org/grpc/codes"
 
@@ -33,7 +34,11 @@ type Access struct {
 	Revoked func(p Peer, method string) error
 	// Refused is called for each request for a certificate that is refused. It must not block, and may be nil.
 	Refused func(actor, origin, call, reason string)
-	Log     *slog.Logger
+	// RecordedProtocol returns the highest Raft protocol in a replica's record, or 0 if that is not known. It may be nil.
+	RecordedProtocol func(region, name string) int
+	Log              *slog.Logger
+
+	oldReplicaLogs sync.Map // limits the log of refusals, with a *rate.Sometimes for each identity.ID
 }
 
 // roles lists the roles in ascending order. Each includes the permissions of the previous ones.
@@ -63,6 +68,9 @@ func (a *Access) Authorise(ctx context.Context, method string) error {
 		err = allow(identity.AllowReplica(a.TrustDomain), p)
 	default:
 		err = a.operator(p, catalog.Role(need))
+	}
+	if err == nil && (need == sibling || need == replica) {
+		err = a.checkRelease(ctx, p.ID, method)
 	}
 	if err != nil || p.Local != nil || a.Revoked == nil {
 		return err

@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strconv"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
+
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // Bounds of messages, in bytes, in either direction.
@@ -28,6 +31,7 @@ func Client(connect Connect, extra ...grpc.DialOption) (*grpc.ClientConn, error)
 		grpc.WithTransportCredentials(transport{}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return connect(ctx) }),
 		grpc.WithNoProxy(),
+		grpc.WithUserAgent(userAgentPrefix + strconv.Itoa(raftprotocol.Newest)),
 		grpc.WithReadBufferSize(0), // TLS below has one
 		grpc.WithDisableServiceConfig(),
 		grpc.WithIdleTimeout(5 * time.Minute),

@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/ingress/compile"
 )
 
@@ -121,7 +122,7 @@ func TestReleasedKindsKeepTheirProtocol(t *testing.T) {
 func TestEveryKindThatMergeReadsIsDeclared(t *testing.T) {
 	for _, d := range traffic.Decoders {
 		k := Kinds().Named(string(d.Kind))
-		if k == nil || k.Plural == "" || k.Protocol < traffic.Protocol || string(k.StoredAs) != d.Kind.StoredAs() ||
+		if k == nil || k.Plural == "" || k.Protocol < raftprotocol.Traffic || string(k.StoredAs) != d.Kind.StoredAs() ||
 			string(k.Kubernetes.CopiedAs) != d.Kind.StoredFromClusterAs() || k.Kubernetes.NoStatus != (d.Category == traffic.CategoryGrant) {
 			t.Errorf("the declaration of %s does not match its decoder: %+v", d.Kind, k)
 		}

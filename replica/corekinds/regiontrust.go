@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/state"
@@ -42,8 +43,8 @@ func (s RegionTrust) Set(ctx context.Context, r *pb.SetRegionTrustRequest) (*pb.
 		return nil, apierror.Unmet("TAKES_AWAY", "these objects were written in regions that would no longer be trusted, so this region "+
 			"would ignore them: %s; create them again in this region first, or pass --force", brief.List(lost, maxNamed))
 	}
-	if !trust.All && s.About().Protocol < state.TrustProtocol { // a replica of an older release would trust all regions
-		if _, err := s.Propose(ctx, &state.RaiseProtocol{Protocol: state.TrustProtocol}); err != nil {
+	if !trust.All && s.About().Protocol < raftprotocol.RegionTrust { // a replica of an older release would trust all regions
+		if _, err := s.Propose(ctx, &state.RaiseProtocol{Protocol: raftprotocol.RegionTrust}); err != nil {
 			return nil, err
 		}
 	}

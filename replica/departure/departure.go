@@ -196,8 +196,8 @@ func (s *Service) remove(ctx context.Context, r *pb.LeaveRequest, leaver catalog
 		warnings = append(warnings, fmt.Sprintf("%s has left, although %v; check federator status before you stop it", leaver.Name, err))
 	case errors.Is(err, errNoHandover):
 		return nil, apierror.Unmet("NEEDS_FORCE",
-			"%s is still a member, because %v; see federator check and the leader's log, and upgrade the "+
-				"leader if it runs release 0.4 or earlier; then try again, or pass --force to leave anyway", leaver.Name, err)
+			"%s is still a member, because %v; see federator check and the leader's log; "+
+				"then try again, or pass --force to leave anyway", leaver.Name, err)
 	case err != nil:
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/defaults"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/replica/policycheck"
@@ -88,9 +89,12 @@ var _ = registerCases(
 		name: "a replica of another region ignores a default",
 		setup: func(v *View) {
 			v.Objects = append(v.Objects, &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "federationpolicy", Name: "all"}})
-			v.member("eu-central-0").Replica.MaxProtocol = defaults.Protocol - 1
+			v.member("eu-central-0").Replica.MaxProtocol = raftprotocol.Defaults - 1
 		},
-		want:     []finding{{Severity: "error", Code: "route-old-replica", Subject: "replica eu-central/eu-central-0"}},
+		want: []finding{
+			{Severity: "error", Code: "replica-too-old", Subject: "replica eu-central/eu-central-0"},
+			{Severity: "error", Code: "route-old-replica", Subject: "replica eu-central/eu-central-0"},
+		},
 		wantText: "federationpolicy/all",
 	},
 )

@@ -19,19 +19,17 @@ func withFailbackHeld(until time.Time) func(*View) {
 
 var _ = registerCases(
 	problemCase{
-		name: "a replica cannot follow a scoped evacuation",
+		name: "a zone is evacuated",
 		setup: func(v *View) {
 			e := catalog.ScopedEvacuation{Scope: catalog.Scope{Region: "eu-central", Zone: "a"}, Target: 250_000, Started: noon}
 			o := object(catalog.KindScopedEvacuation, "eu-central/a", e)
 			snapshotOf[*evacuation.Snapshot](v).Scoped = []*catalog.ActiveEvacuation{{ScopedEvacuation: e, Object: o}}
 			v.KnownRegions = v.Conditions.Regions()
-			v.Members[0].MaxProtocol = 18 // a release without scoped evacuations
 		},
 		want: []finding{
-			{Severity: "warning", Code: "evacuation-not-followed", Subject: "region eu-central/a"},
 			{Severity: "info", Code: "evacuated", Subject: "region eu-central/a"},
 		},
-		wantText: "asia-east (an older release runs on asia-east-0)",
+		wantText: "federator evacuate eu-central/a --stop",
 	},
 	problemCase{
 		name:     "a failback is delayed",

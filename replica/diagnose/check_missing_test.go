@@ -121,12 +121,6 @@ var _ = registerCases([]problemCase{{
 	want:     []finding{{Severity: "warning", Code: "ingress-no-envoy", Subject: "gateway/shop/edge"}},
 	wantText: "ingress bootstrap",
 }, {
-	name: "an older replica may have its Envoy",
-	setup: func(v *View) {
-		withGatewayEnvoys(time.Hour, nil)(v)
-		v.Members[0].MaxProtocol = 14 // a release that does not record its Envoys
-	},
-}, {
 	name:  "only another region serves a Gateway",
 	setup: withGatewayEnvoys(time.Hour, map[string]time.Duration{"eu-central": stillServing}),
 }, {

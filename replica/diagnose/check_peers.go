@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
@@ -23,6 +24,8 @@ var (
 		problem.Timeout)
 	codeProtocolRange = problem.Declare("protocol-range", problem.Error, "Replica does not support the region's protocol",
 		"A replica does not support the protocol that its region uses.")
+	codeReplicaTooOld = problem.Declare("replica-too-old", problem.Error, "Replica runs a release that is too old",
+		"A replica is on record with a release that this one [refuses](upgrades.md#older-releases).")
 	codeProtocolOld = problem.Declare("protocol-old", problem.Info, "Region uses an older protocol",
 		"An [upgrade](operations.md#upgrading) is not finished, so the region still uses an older protocol.")
 	codeMixedBuilds = problem.Declare("mixed-builds", problem.Info, "Replicas run different releases",
@@ -239,6 +242,19 @@ func (v *View) checkBuilds() []feature.Problem {
 		name := m.Replica.Region + "/" + m.Replica.Name
 		if m.Build != "" {
 			builds[m.Build] = append(builds[m.Build], name)
+		}
+		isSelf := m.Replica.Region == v.Self.Region && m.Replica.Name == v.Self.Name // its record is outdated just after an upgrade
+		if err := raftprotocol.CheckPeer("replica "+name, m.MaxProtocol); err != nil && !isSelf {
+			out = append(out, feature.Problem{
+				Severity: severe,
+				Code:     codeReplicaTooOld,
+				Subject:  "replica " + name,
+				Affects:  feature.OfRegion(m.Replica.Region),
+				Expected: "release " + raftprotocol.OldestPeerRelease + " or later",
+				Found:    err.Error(),
+				Action:   "upgrade it and start it, or remove it if it is permanently lost; until then, this replica refuses its calls",
+			})
+			continue
 		}
 		if m.Replica.Region != v.Self.Region {
 			continue

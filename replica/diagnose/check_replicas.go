@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -18,9 +17,8 @@ import (
 	"github.com/federator/federator/signals/health"
 )
 
-var codeReplicaUnchecked = problem.Declare("replica-unchecked", problem.Warning|problem.Info, "Replica was not checked",
-	"Another replica of the region did not answer or sent too many problems (warning), or is a replica of an old release "+
-		"(info). Run `check` on that replica.",
+var codeReplicaUnchecked = problem.Declare("replica-unchecked", problem.Warning, "Replica was not checked",
+	"Another replica of the region did not answer, or sent too many problems. Run `check` on that replica.",
 	problem.Timeout)
 
 const (
@@ -125,14 +123,9 @@ func merge(self catalog.Replica, own *pb.CheckResponse, reports []Report) *pb.Ch
 
 // unchecked says why a replica sent no report.
 func unchecked(r Report) feature.Problem {
-	p := feature.Problem{Severity: warning, Code: codeReplicaUnchecked, Subject: "replica " + r.Replica, Expected: "the results of its own checks",
+	return feature.Problem{Severity: warning, Code: codeReplicaUnchecked, Subject: "replica " + r.Replica, Expected: "the results of its own checks",
 		Found:  "not checked: " + status.Convert(r.Err).Message(),
 		Action: "check whether it is running and its peer port is reachable over TCP; to see its problems meanwhile, run federator check on that replica"}
-	if status.Code(r.Err) == codes.Unimplemented { // normal during an upgrade
-		p.Severity, p.Found = info, "not checked: it runs release 0.2 or earlier, which does not share its results"
-		p.Action = "upgrade it; to see its problems meanwhile, run federator check on that replica"
-	}
-	return p
 }
 
 // problemKey identifies a problem across replicas, whose descriptions of it may differ.

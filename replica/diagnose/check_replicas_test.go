@@ -17,23 +17,22 @@ import (
 
 func failedReports() []Report {
 	return []Report{
-		{Replica: "us-west-1", Err: status.Error(codes.Unimplemented, "unknown method Check")},
+		{Replica: "us-west-1", Err: status.Error(codes.DeadlineExceeded, "no answer")},
 		{Replica: "us-west-2", Err: status.Error(codes.Unavailable, "connection refused")},
 	}
 }
 
-// A replica that sends no report is a problem itself: a warning if it is unreachable (us-west-2), and only information if its
-// release lacks the call (us-west-1).
+// A replica that sends no report is a problem itself.
 func TestExamineReportsUncheckedReplicas(t *testing.T) {
 	result := healthyView().Examine(failedReports()).Check
 	want := []finding{
+		{Severity: "warning", Code: "replica-unchecked", Subject: "replica us-west-1"},
 		{Severity: "warning", Code: "replica-unchecked", Subject: "replica us-west-2"},
-		{Severity: "info", Code: "replica-unchecked", Subject: "replica us-west-1"},
 	}
 	if diff := cmp.Diff(want, findingsOf(result)); diff != "" {
 		t.Errorf("problems (-want +got):\n%s", diff)
 	}
-	for i, cause := range []string{"connection refused", "0.2 or earlier"} {
+	for i, cause := range []string{"no answer", "connection refused"} {
 		if p := result.GetProblems()[i]; !strings.Contains(p.GetFound(), cause) || !slices.Contains(result.GetChecked(), p.GetCheck()) {
 			t.Errorf("expected %q under a listed examination, found %v", cause, p)
 		}

@@ -41,13 +41,6 @@ var _ = registerCases(
 		wantText: "the stolen CA is still trusted, and its holder can act as any operator and as a replica of us-west\nsee what the rotation waits for: federator ca status; start it, or check the network. To stop waiting, run in the authority region asia-east: federator ca rotate intermediate --region us-west --without eu-central",
 	},
 	problemCase{
-		name: "a taint waits for an older build",
-		setup: withWaitingRotation(waitFor(rotation.Intermediate, "us-west", "replica b", rotation.Outdated), rotation.Tainted,
-			rotation.Active),
-		want:     []finding{{Severity: "error", Code: "taint-waits", Subject: "region eu-central"}},
-		wantText: "--without eu-central",
-	},
-	problemCase{
 		name:     "a taint waits for the tainted region's key",
 		setup:    withWaitingRotation(waitFor(rotation.Intermediate, "eu-central", "", rotation.Silent), rotation.Tainted),
 		want:     []finding{{Severity: "error", Code: "taint-waits", Subject: "region eu-central"}},

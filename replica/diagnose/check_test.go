@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -460,6 +461,11 @@ func clockCases() []problemCase {
 			{Severity: "error", Code: "protocol-range", Subject: "replica us-west-2"},
 		},
 		wantText: fmt.Sprint("supports protocol ", state.Protocol+1),
+	}, {
+		name:     "a replica is too old",
+		setup:    func(v *View) { v.member("eu-central-0").MaxProtocol = raftprotocol.OldestPeer - 1 },
+		want:     []finding{{Severity: "error", Code: "replica-too-old", Subject: "replica eu-central/eu-central-0"}},
+		wantText: "upgrade it to 0.7.0 first",
 	}, {
 		name: "a replica holds the protocol back",
 		setup: func(v *View) {

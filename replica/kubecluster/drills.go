@@ -50,14 +50,6 @@ func (i drillStarter) StartDrill(ctx context.Context, d catalog.Drill) error {
 	if i.has(key) {
 		return nil // this or another replica has already started the drill
 	}
-	if !i.Runner.Understands() {
-		return errors.New("some replica of the region runs a release that does not support drills; upgrade it")
-	}
-	if d.Fault != nil {
-		if err := i.Members.RequireProtocol(state.TrafficProtocol); err != nil {
-			return err
-		}
-	}
 	if known := i.Members.Regions(); !slices.Contains(known, d.Scope.Region) {
 		slices.Sort(known)
 		return &objectsync.Refusal{Reason: v1alpha1.ReasonUnsafe, Message: "there is no region " + d.Scope.Region + "; the regions are " + strings.Join(known, ", ")}

@@ -62,8 +62,7 @@ func (in *input) findReferences(decisions []decision, grants []*item) *reference
 		}
 	}
 	for _, d := range decisions {
-		// An older release would give an unexported set a name.
-		if d.want != nil && in.unsupported == nil {
+		if d.want != nil {
 			routes = append(routes, d.decoded)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/failover/evacuation/kubespec"
@@ -17,9 +16,8 @@ import (
 
 // The reasons in the status of an Evacuation.
 const (
-	reasonEnded       traffic.Reason = "Ended"
-	reasonIgnored     traffic.Reason = "Ignored"
-	reasonNotFollowed traffic.Reason = "NotFollowed"
+	reasonEnded   traffic.Reason = "Ended"
+	reasonIgnored traffic.Reason = "Ignored"
 )
 
 func (c *converter) evacuation(it *item) {
@@ -46,9 +44,6 @@ func (s *Syncer) readEvacuationVerdicts(in *input, cond *catalog.Conditions) {
 		name := strings.TrimPrefix(key.Name, s.Cluster+"/"+o.namespace+"/")
 		status := access.Status{Origin: traffic.Origin{Kind: kubespec.Kind, Cluster: s.Cluster, Namespace: o.namespace, Name: name}}
 		status.Acceptance = s.evacuationVerdict(key, copied.Spec, cond, in.now)
-		if err := s.Federation.RequireProtocol(kindindex.FailoverProtocol); err != nil && status.Acceptance.Reason == traffic.Accepted {
-			status.Warnings = []traffic.Condition{{Reason: reasonNotFollowed, Message: "the clients of some replicas ignore it: " + err.Error()}}
-		}
 		in.accessVerdicts[status.Origin] = status
 	}
 }

@@ -30,13 +30,11 @@ func TestEvacuationTakesEffectAndReportsItsStatus(t *testing.T) {
 		h.apply(kind, "shop/typo", `{service: checkout, scope: {region: west, zone: x}, duration: 1h}`)
 		h.apply(kind, "other/checkout", `{service: checkout, scope: {region: west}, duration: 1h}`)
 		h.apply(kind, "shop/endless", `{service: checkout, scope: {region: west}, duration: 25h}`)
-		h.inject(conditions{maxProtocol: 18})
 		h.settle()
 		h.expectStatus(kind, "shop/everything", "Accepted=False Ignored", "would leave nothing")
 		h.expectStatus(kind, "shop/typo", "Accepted=False TargetNotFound")
 		h.expectStatus(kind, "other/checkout", "Accepted=False TargetNotFound", "other/checkout")
 		h.expectStatus(kind, "shop/endless", "Accepted=False UnsupportedValue", "24h")
-		h.expectStatus(kind, "shop/zone", "Warning=True NotFollowed")
 
 		h.remove(kind, "shop/everything")
 		h.remove(kind, "shop/typo")

@@ -3,14 +3,14 @@ package objectsync
 import (
 	"testing"
 
-	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/test/support/kindtest"
 )
 
 func TestANewPolicyKindIsSyncedOnceEveryReplicaSupportsIt(t *testing.T) {
 	const kind = string(kindtest.Kind)
 	kindtest.Declare(t, 99)
-	scenario(t, conditions{maxProtocol: catalog.TrafficProtocol}, func(h *harness) {
+	scenario(t, conditions{maxProtocol: raftprotocol.Traffic}, func(h *harness) {
 		h.apply(kind, "shop/good", `{targetRefs: [{kind: Service, name: checkout}], seconds: 5}`)
 		h.settle()
 		h.expectEvents()

@@ -51,9 +51,7 @@ type input struct {
 	standings map[catalog.ObjectKey]catalog.PolicyStanding
 	// local has the verdicts of the cluster's sidecars. Its maps are nil where verdicts is.
 	local localVerdicts
-	// unsupported says which replicas do not understand the kinds yet. It is nil if all do.
-	unsupported error
-	// requireProtocol does the same for a protocol that only some objects need.
+	// requireProtocol returns an error that names the replicas that lack a Raft protocol.
 	requireProtocol func(protocol int) error
 	// unpublished reports whether a Service can be published, but is not in the catalog yet.
 	unpublished func(catalog.ServiceName) bool
@@ -209,13 +207,8 @@ func overLimit(k *kind) *problem {
 
 // blocker says what must happen before an item is stored, or returns "".
 func (in *input) blocker(d decision, refs *references) string {
-	if in.unsupported != nil {
-		return in.unsupported.Error()
-	}
-	if protocol := d.key.Kind.ProtocolFor(d.want); protocol > catalog.TrafficProtocol {
-		if err := in.requireProtocol(protocol); err != nil {
-			return err.Error()
-		}
+	if err := in.requireProtocol(d.key.Kind.ProtocolFor(d.want)); err != nil {
+		return err.Error()
 	}
 	return in.awaitedBackend(d, refs)
 }

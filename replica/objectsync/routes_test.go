@@ -124,9 +124,6 @@ func TestAGenerationIsNotAcceptedBeforeItIsStored(t *testing.T) {
 			h.expectStatus("HTTPRoute", "shop/r", "1 Accepted=True")
 			h.settle()
 			h.expectStatus("HTTPRoute", "shop/r", "2 Accepted=False Pending: the previous version stays in effect", want)
-			if fault.oldReplicas != nil && slices.Contains(h.takeEvents(), "publish shop/v2") {
-				h.Error("an older release would give the unexported backend a name")
-			}
 			h.inject(conditions{})
 			h.settle()
 			h.expectStatus("HTTPRoute", "shop/r", "2 Accepted=True")
@@ -271,6 +268,7 @@ func TestARollbackDoesNotWaitForTheRateLimit(t *testing.T) {
 func TestANamespaceCannotStoreMoreThanItsLimit(t *testing.T) {
 	c, k := &converter{cluster: cluster}, storedKinds()[3]
 	in := &input{region: region, kinds: []*kind{k}, items: map[*kind][]*item{}, current: map[*kind]bool{k: true}, stored: map[catalog.ObjectKey]*stored{}, delayed: func(catalog.ObjectKey) string { return "" }}
+	in.requireProtocol = func(int) error { return nil }
 	add := func(namespace string, i int) *item {
 		it := c.convert(k, &unstructured.Unstructured{Object: map[string]any{
 			"metadata": map[string]any{"namespace": namespace, "name": fmt.Sprintf("p%04d", i)},

@@ -179,7 +179,6 @@ func (s *Syncer) collect() *input {
 		return in
 	}
 	in.requireProtocol = s.Federation.RequireProtocol
-	in.unsupported = s.Federation.RequireProtocol(catalog.TrafficProtocol)
 	if s.Leading() {
 		s.readVerdicts(in)
 	}

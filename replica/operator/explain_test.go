@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
@@ -313,7 +314,7 @@ func TestRoutesAreRefusedWhileAReplicaOfAnyRegionIsOld(t *testing.T) {
 	route := shopRoute("checkout", "[{backendRefs: [{name: checkout}]}]")
 	f.applyDocuments(route)
 	old := replicaOf("eu-central", "e1", "eu-1")
-	old.MaxProtocol = state.TrafficProtocol - 1
+	old.MaxProtocol = raftprotocol.Traffic - 1
 	must.OK(f.t, f.server.Catalog.Apply(catalog.Delta{
 		Region:  "eu-central",
 		Version: catalog.Version{Epoch: 1, Seq: 2},

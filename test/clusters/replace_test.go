@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	// lastReleaseWithOneCluster is 0.6.0, whose regions had one Kubernetes cluster.
-	lastReleaseWithOneCluster = "c8acdc27dfc9ebead232f27f611364a563287067"
-	currentImage, oldImage    = imageRepository + ":dev", imageRepository + ":0.6.0"
+	// lastRelease is 0.7.0, from which the first cluster is upgraded.
+	lastRelease            = "878fb5a2ef7050fce64b88d6dc3bcefae53c481d"
+	currentImage, oldImage = imageRepository + ":dev", imageRepository + ":0.7.0"
 	// maxOutage is how long calls may fail after a cluster has died. Two seconds pass before it counts as unreachable.
 	maxOutage = 15 * time.Second
 )
@@ -49,7 +49,6 @@ func TestRegionOutlivesItsClusters(t *testing.T) {
 	}
 
 	r.installOldRelease(first)
-	r.fails("upgrade it first", "join --context west-2 --to west-1 --install --region us-west")
 	r.succeeds("runs as region", "install --context west-1 --image "+currentImage)
 	r.join(second, first)
 	r.awaitProblem(second, "cluster west-1 holds 3 of the region's 5 voters")
@@ -78,7 +77,7 @@ func TestRegionOutlivesItsClusters(t *testing.T) {
 
 func (r *sharedRegion) installOldRelease(c *cluster) {
 	ctx, tree := r.Context(), r.TempDir()
-	archive := exec.CommandContext(ctx, "sh", "-c", `git archive "$0" | tar -x -C "$1"`, lastReleaseWithOneCluster, tree)
+	archive := exec.CommandContext(ctx, "sh", "-c", `git archive "$0" | tar -x -C "$1"`, lastRelease, tree)
 	archive.Dir = root
 	must.OK(r.T, archive.Run())
 	old := *r.federation

@@ -4,52 +4,54 @@ package upgrade
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/test/support/fleet"
 )
 
 // root is the module's folder, as seen from this package.
 const root = "../.."
 
-// released are the commits that a region may be upgraded from, oldest first.
-var released = []struct{ name, commit string }{
-	{"the first state format", "5ab2d5fba92f8538a1167227cdd79548f6d3f202"},
-	{"0.1.0", "b63a5c92848f9fd502b86e5ab806ebf3433b8b36"},
-	{"0.2.0", "84fad6d33b0ffeb21815d5c5cfc4e9e79cfb2431"},
-	{"0.3.0", "9f9f23bd4c18b20fb3ed8285a6ba8ef9cb92d604"},
-	{"0.4.0", "32392591209a192a09d9a39b2bd06222160bedd7"},
-	{"0.5.0", "7bcc6ffd6248970002f836e4da1bd4055986ad78"},
-	{"0.6.0", "c8acdc27dfc9ebead232f27f611364a563287067"},
-}
+// The releases that the tests build from the history of the clone.
+const (
+	// released is the latest release, 0.7.0, and releasedProtocol is its highest Raft protocol.
+	released         = "878fb5a2ef7050fce64b88d6dc3bcefae53c481d"
+	releasedProtocol = 20
+	// tooOld is the release before it, 0.6.0, which this tree refuses.
+	tooOld = "c8acdc27dfc9ebead232f27f611364a563287067"
+)
 
-// builds are the paths of three programs.
-type builds struct {
-	old, current, next string
-	// protocol is what the old build understands, nextProtocol the next.
-	protocol, nextProtocol int
-}
+// builds are the paths of three programs: the latest release, this tree, and a stand-in for the next release.
+type builds struct{ old, current, next string }
 
-// from adds the build of a released commit.
-func (b builds) from(t *testing.T, commit string) builds {
+// nextProtocol is the highest protocol of the next build.
+const nextProtocol = raftprotocol.Newest + 1
+
+// buildRelease builds a released commit, and returns the path of the program.
+func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
-	tree := t.TempDir()
-	b.old = filepath.Join(tree, "old")
-	run(t, root, "git", "archive", "-o", b.old+".tar", commit)
-	run(t, tree, "tar", "-xf", b.old+".tar")
-	// The folder is another each time: without its path, what was compiled is used again.
-	if err := fleet.Build(t.Context(), tree, b.old, "-trimpath"); err != nil {
+	if err := complete(root, commit); errors.Is(err, errShallow) {
+		fmt.Fprintln(os.Stderr, err) // which is seen without -v, too
+		t.SkipNow()
+	} else if err != nil {
 		t.Fatal(err)
 	}
-	b.protocol = protocolOf(t, tree)
-	return b
+	tree := t.TempDir()
+	program := filepath.Join(tree, "old")
+	run(t, root, "git", "archive", "-o", program+".tar", commit)
+	run(t, tree, "tar", "-xf", program+".tar")
+	// The folder is another each time: without its path, what was compiled is used again.
+	if err := fleet.Build(t.Context(), tree, program, "-trimpath"); err != nil {
+		t.Fatal(err)
+	}
+	return program
 }
 
 func run(t *testing.T, dir, name string, args ...string) string {
@@ -72,26 +74,6 @@ func command(dir, name string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-var protocolLine = regexp.MustCompile(`(?m)^\tProtocol\s+= (\d+)$`)
-
-// protocolOf reads the newest protocol that a tree understands.
-func protocolOf(t *testing.T, tree string) int {
-	t.Helper()
-	b, err := os.ReadFile(filepath.Join(tree, envelopeFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := protocolLine.FindSubmatch(b)
-	if m == nil {
-		t.Fatalf("%s: expected a line such as Protocol = 1", filepath.Join(tree, envelopeFile))
-	}
-	n, err := strconv.Atoi(string(m[1]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
-
 const (
 	envelopeFile = "federation/state/envelope.go"
 	registryFile = "federation/state/registry.go"
@@ -106,9 +88,9 @@ const newKind = "novelty"
 
 // edits make the next release out of the current tree: it has one more protocol, which
 // creating a token needs, and a policy named novelty/NAME becomes an object of that kind.
-func edits(protocol int) []edit {
+func edits() []edit {
 	return []edit{
-		{envelopeFile, fmt.Sprintf("	Protocol    = %d\n", protocol), fmt.Sprintf("	Protocol    = %d\n", protocol+1)},
+		{envelopeFile, "= raftprotocol.Newest\n", "= raftprotocol.Newest + 1\n"},
 		{registryFile, "func versionOf(", `func versionOf(cmd Command) int {
 	if cmd.kind() == TypeCreateToken {
 		return Protocol
@@ -124,12 +106,11 @@ func versionBefore(`},
 	}
 }
 
-// buildNext builds the current tree with the edits and returns its protocol.
-func buildNext(t *testing.T, dir, binary string) int {
+// buildNext builds the current tree with the edits.
+func buildNext(t *testing.T, dir, binary string) {
 	t.Helper()
-	protocol := protocolOf(t, root)
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
-	for i, e := range edits(protocol) {
+	for i, e := range edits() {
 		path, err := filepath.Abs(filepath.Join(root, e.file))
 		if err != nil {
 			t.Fatal(err)
@@ -158,5 +139,4 @@ func buildNext(t *testing.T, dir, binary string) int {
 	if err := fleet.Build(t.Context(), root, binary, "-overlay", file); err != nil {
 		t.Fatal(err)
 	}
-	return protocol + 1
 }

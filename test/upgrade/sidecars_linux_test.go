@@ -19,7 +19,7 @@ import (
 func TestSidecarsOfTheLatestReleaseAndOfThisBuildCallEachOther(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-	binaries := map[string]string{"old": builds{}.from(t, released[len(released)-1].commit).old, "new": fleet.Program(t)}
+	binaries := map[string]string{"old": buildRelease(t, released), "new": fleet.Program(t)}
 	w := harness.New(t, "west", "east")
 	w.Outside("west")
 	w.Use(binaries["old"])

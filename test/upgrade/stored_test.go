@@ -10,6 +10,20 @@ import (
 	"github.com/federator/federator/test/support/machines"
 )
 
+// ingressObjects are those of an ingress gateway, by their kinds.
+var ingressObjects = map[string]string{
+	"gateway": `{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: public, namespace: shop},
+  spec: {gatewayClassName: federator, listeners: [{name: http, protocol: HTTP, port: 8080}]}}`,
+	"httproute": `{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: public, namespace: shop},
+  spec: {parentRefs: [{name: public}], rules: [{backendRefs: [{name: checkout}]}]}}`,
+	"referencegrant": `{apiVersion: gateway.networking.k8s.io/v1, kind: ReferenceGrant, metadata: {name: public, namespace: shop},
+  spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: other}], to: [{group: "", kind: Secret}]}}`,
+	"edgepolicy": `{apiVersion: federator.dev/v1alpha1, kind: EdgePolicy, metadata: {name: public, namespace: shop},
+  spec: {targetRefs: [{kind: HTTPRoute, name: public}], maxBodyBytes: 1000}}`,
+	"trafficpolicy": `{apiVersion: federator.dev/v1alpha1, kind: TrafficPolicy, metadata: {name: public, namespace: shop},
+  spec: {targetRefs: [{kind: Service, name: checkout}], rateLimits: [{requests: 10, unit: Second, scope: Region}]}}`,
+}
+
 // keepsObjectsAndMachines stores the objects of an ingress gateway and registers a machine with the old build. It checks
 // that both regions have them after each is upgraded, and that the machine can still change its registration.
 func (b builds) keepsObjectsAndMachines(t *testing.T) {

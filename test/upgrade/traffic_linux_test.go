@@ -63,7 +63,7 @@ func shopRegions() []string { return []string{"west", "east"} }
 func TestARollingUpgradeFromTheLatestReleaseFailsNoRequest(t *testing.T) {
 	suite.Full.Require(t)
 	current := fleet.Program(t)
-	s := startShop(t, builds{}.from(t, released[len(released)-1].commit).old)
+	s := startShop(t, buildRelease(t, released))
 	s.startCallers("old")
 
 	for _, region := range shopRegions() {

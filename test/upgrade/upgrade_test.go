@@ -4,64 +4,28 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/requests"
-	"github.com/federator/federator/test/support/suite"
 )
 
-// TestUpgrades plays every story that applies to a released commit.
+// TestUpgrades mixes this tree with the latest release.
 func TestUpgrades(t *testing.T) {
-	releases := released
-	if !suite.Full.Selected() {
-		releases = released[len(released)-1:]
-	}
-	var commits []string
-	for _, r := range releases {
-		commits = append(commits, r.commit)
-	}
-	if err := complete(root, commits...); errors.Is(err, errShallow) {
-		fmt.Fprintln(os.Stderr, err) // which is seen without -v, too
-		t.SkipNow()
-	} else if err != nil {
-		t.Fatal(err)
-	}
 	dir := t.TempDir()
-	b := builds{current: fleet.Program(t), next: filepath.Join(dir, "next")}
-	b.nextProtocol = buildNext(t, dir, b.next)
-	for _, r := range releases {
-		b := b.from(t, r.commit)
-		t.Run("regions roll forward and back under load, from "+r.name, b.rollForwardAndBack)
-		t.Run("a newer command waits for the last replica and then bars the way back, to "+r.name, b.newerCommand)
-		t.Run("objects of a kind that it does not know are carried by "+r.name, b.newerKinds)
-		if b.protocol >= state.RotationProtocol {
-			switch {
-			case b.protocol < state.TrafficProtocol:
-				t.Run("routes and networks wait for the last replica of "+r.name, b.routes)
-			case b.protocol < state.MachineProtocol:
-				t.Run("ingress gateways wait for the last replica of "+r.name, b.gateways)
-				t.Run("machines register beside a region of "+r.name, b.machines)
-			default:
-				t.Run("ingress objects and registered machines outlast the upgrade from "+r.name, b.keepsObjectsAndMachines)
-				if suite.Full.Selected() && r.name == "0.4.0" {
-					t.Run("checked routes fail closed after a downgrade to "+r.name, b.checkedRoutes)
-				}
-			}
-			t.Run("rotations complete together with a region of "+r.name, b.mixedRotation)
-			continue
-		}
-		t.Run("checks that it does not know are made as far as it knows by "+r.name, b.newerChecks)
-		t.Run("rotations wait for a region of "+r.name, b.rotation)
-	}
+	b := builds{old: buildRelease(t, released), current: fleet.Program(t), next: filepath.Join(dir, "next")}
+	buildNext(t, dir, b.next)
+	t.Run("regions roll forward and back under load", b.rollForwardAndBack)
+	t.Run("a newer command waits for the last replica and then prevents a downgrade", b.newerCommand)
+	t.Run("the latest release carries objects of a kind that it does not know", b.newerKinds)
+	t.Run("ingress objects and registered machines outlast the upgrade", b.keepsObjectsAndMachines)
+	t.Run("rotations complete together with a region of the latest release", b.mixedRotation)
 }
 
 // rollForwardAndBack takes a region of three and one of one from the old build to
@@ -70,7 +34,7 @@ func TestUpgrades(t *testing.T) {
 func (b builds) rollForwardAndBack(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, b.old)
-	now := protocolOf(t, root)
+	now := raftprotocol.Newest
 	west, east := w.fleet.Replicas("west"), w.fleet.Replicas("east")[0]
 
 	w.rollRegion(b.current)
@@ -78,8 +42,8 @@ func (b builds) rollForwardAndBack(t *testing.T) {
 	w.runsAt(west, now)
 	w.roll(east, b.current)
 	w.agree("both new")
-	if found := protocolInUse(t, east); found < 1 || found > b.protocol {
-		t.Errorf("expected a protocol in use that allows the downgrade, at most %d, found %d", b.protocol, found)
+	if found := protocolInUse(t, east); found < 1 || found > releasedProtocol {
+		t.Errorf("expected a protocol in use that allows the downgrade, at most %d, found %d", releasedProtocol, found)
 	}
 	if status, err := east.Status(); err != nil || int(status.GetSelf().GetMaxProtocol()) != now {
 		t.Errorf("expected status to name protocol %d for the replica itself, found %v and error %v", now, status.GetSelf(), err)
@@ -90,7 +54,7 @@ func (b builds) rollForwardAndBack(t *testing.T) {
 	w.roll(west[0], b.current)
 	w.rollRegion(b.old)
 	w.agree("the old west and the new east")
-	w.runsAt(west, b.protocol)
+	w.runsAt(west, releasedProtocol)
 	w.roll(east, b.old)
 	w.agree("both old again")
 	w.finish()
@@ -119,18 +83,18 @@ func (b builds) newerCommand(t *testing.T) {
 	}
 	// The leader is an old replica, which does not know the command.
 	b.leads(t, f, first, last)
-	refused(fmt.Sprintf("needs protocol %d", b.nextProtocol), "upgrade")
+	refused(fmt.Sprintf("needs protocol %d", nextProtocol), "upgrade")
 	// The leader is a new one, and the old one is registered, though it is down.
 	last.Stop()
-	refused(fmt.Sprintf("needs protocol %d", b.nextProtocol), "oldest replica", "upgrade it first")
+	refused(fmt.Sprintf("needs protocol %d", nextProtocol), "oldest replica", "upgrade it first")
 
 	last.StartWith(b.next)
 	last.Ready()
 	f.Until(patience, "the command to be accepted once all understand it", func() error {
 		return first[0].CLI("token", "create").Failure()
 	})
-	if found := protocolInUse(t, f.Voters("west")); found != b.nextProtocol {
-		t.Errorf("expected protocol %d to be in use, found %d", b.nextProtocol, found)
+	if found := protocolInUse(t, f.Voters("west")); found != nextProtocol {
+		t.Errorf("expected protocol %d to be in use, found %d", nextProtocol, found)
 	}
 	b.barred(t, f, first, last, endpoints)
 }
@@ -205,12 +169,12 @@ func (b builds) excluded(t *testing.T, f *fleet.Fleet, issuer *fleet.Replica) {
 		}
 		joined := stranger.Join(strings.TrimSpace(token.Out))
 		if joined.Code == 0 {
-			t.Fatalf("expected %s, which does not understand protocol %d, not to join, and it did", stranger, b.nextProtocol)
+			t.Fatalf("expected %s, which does not understand protocol %d, not to join, and it did", stranger, nextProtocol)
 		}
 		if joined.Code != 1 {
 			return fmt.Errorf("expected exit code 1, found %d: %s", joined.Code, joined.Err)
 		}
-		return says(joined, fmt.Sprintf("has %d in force", b.nextProtocol))
+		return says(joined, fmt.Sprintf("has %d in force", nextProtocol))
 	})
 }
 
@@ -243,35 +207,6 @@ func (b builds) newerKinds(t *testing.T) {
 		f.Until(patience, to.String()+" to be content", func() error { return content(to) })
 	}
 	f.AnswersAll(patience, f.Replicas(""), checkout, "west", endpoints...)
-}
-
-// newerChecks has a region publish a health check that the old build does not know, while
-// replicas of its own run that, and then while another region does.
-func (b builds) newerChecks(t *testing.T) {
-	t.Parallel()
-	f := fleet.New(t, b.old)
-	endpoints := f.Endpoints(2)
-	f.Serve("west", fleet.ServicesFile(checkout, endpoints...))
-	f.Grow(1, "west", "east")
-	west, east := f.Replicas("west")[0], f.Replicas("east")[0]
-	f.AnswersAll(patience, f.Replicas(""), checkout, "west", endpoints...)
-	replace(f, west, b.current)
-	late := []*fleet.Replica{f.Join(west, "west", "west-1"), f.Join(west, "west", "west-2")}
-	f.Voters("west")
-
-	endpoints[0].Fail()
-	f.AnswersAll(patience, f.Replicas(""), checkout, "west", endpoints[1])
-	f.Serve("west", strings.Replace(fleet.ServicesFile(checkout, endpoints...), "{path: /}", "{path: /, status: 503}", 1))
-	f.AnswersAll(patience, f.Replicas(""), checkout, "west", endpoints...) // as both take connections
-	for _, r := range late {
-		replace(f, r, b.current)
-	}
-	f.AnswersAll(patience, f.Replicas(""), checkout, "west", endpoints[0])
-	f.Until(patience, "east to follow west", func() error { return follows(east, "west") })
-	f.Until(patience, "east to be content", func() error { return content(east) })
-	replace(f, east, b.current)
-	f.AnswersAll(patience, f.Replicas(""), checkout, "west", endpoints[0])
-	f.Until(patience, "east to follow west once it is new", func() error { return follows(east, "west") })
 }
 
 // replace puts another build in the place of a replica's.

@@ -4,7 +4,6 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -25,7 +24,6 @@ const patience = time.Minute
 type world struct {
 	t         *testing.T
 	fleet     *fleet.Fleet
-	old       string            // the build that it began with
 	endpoints []*fleet.Endpoint // of checkout, in west
 	writers   []*writer
 	watches   map[*fleet.Replica]func() int
@@ -40,7 +38,7 @@ func newWorld(t *testing.T, binary string) *world {
 	t.Helper()
 	f := fleet.New(t, binary)
 	f.Config = f.Write("config.yaml", "raft: {snapshotThreshold: 16}\n")
-	w := &world{t: t, fleet: f, old: binary, endpoints: f.Endpoints(3), watches: map[*fleet.Replica]func() int{}}
+	w := &world{t: t, fleet: f, endpoints: f.Endpoints(3), watches: map[*fleet.Replica]func() int{}}
 	f.Serve("west", fleet.ServicesFile(checkout, w.endpoints...))
 	f.Grow(1, "west", "east")
 	for _, name := range []string{"west-1", "west-2"} {
@@ -93,24 +91,12 @@ func (w *world) roll(r *fleet.Replica, binary string) {
 	}
 	r.StartWith(binary)
 	r.Ready()
-	if binary == w.old {
-		// That build says that it is ready a moment before its DNS is open.
-		f.Until(patience, r.String()+" to answer", func() error { return named(r.Lookup(fleet.ServiceName(checkout))) })
-	}
 	w.rise(r)
 	f.AnswersAll(patience, []*fleet.Replica{r}, checkout, "west", w.endpoints[1:]...)
 	w.endpoints[0].Recover()
 	f.AnswersAll(patience, w.risen(""), checkout, "west", w.endpoints...)
 	f.Until(patience, r.String()+" to take part again", func() error { return takesPart(r, f.Replicas(r.Region)) })
 	w.t.Logf("%s was rolled in %v", r, time.Since(begun).Round(time.Millisecond))
-}
-
-// named is nil for a lookup that found an address.
-func named(found []string, err error) error {
-	if err == nil && len(found) == 0 {
-		err = errors.New("expected an address, found none")
-	}
-	return err
 }
 
 // rollRegion replaces the build of west: its followers first, its leader last.

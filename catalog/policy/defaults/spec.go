@@ -12,9 +12,6 @@ const (
 	NamespacePolicy  traffic.Kind = "NamespacePolicy"
 )
 
-// Protocol is the Raft protocol that came with both kinds.
-const Protocol = 17
-
 // Federation is the spec of a FederationPolicy without its section egress, whose type the catalog cannot import.
 type Federation struct {
 	precedence.Reach `json:",inline"`

@@ -13,8 +13,6 @@ import (
 const (
 	// StoredAs is the kind of the replicated object that holds a [Spec].
 	StoredAs = "maintenance"
-	// Protocol is the Raft protocol of the replicas that apply it.
-	Protocol = 14
 
 	maxEndpoint, maxReason = 253, 256
 )

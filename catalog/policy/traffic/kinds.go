@@ -6,12 +6,6 @@ import (
 	"time"
 )
 
-// Protocol is the Raft protocol that came with routes, traffic policies and access policies.
-const Protocol = 9
-
-// IngressProtocol is the Raft protocol that came with Gateways, their routes and their policies.
-const IngressProtocol = 13
-
 // Category says what the objects of a kind do.
 type Category int
 

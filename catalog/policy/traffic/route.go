@@ -6,7 +6,7 @@ import "cmp"
 type Route struct {
 	Parents []Parent    `json:"parents"`
 	Rules   []RouteRule `json:"rules"`
-	// Gateways and Hostnames are stored only for an operator's route, and require [IngressProtocol].
+	// Gateways and Hostnames are stored only for an operator's route, and require [raftprotocol.Ingress].
 	Gateways  []GatewayParent `json:"gateways,omitempty"`
 	Hostnames []string        `json:"hostnames,omitempty"`
 }

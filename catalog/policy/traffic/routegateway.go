@@ -60,7 +60,7 @@ func (k Kind) CanBeGranted() bool {
 }
 
 // ConcernsGateways reports whether a replicated object is an operator's route or grant with a field that came with
-// [IngressProtocol].
+// [raftprotocol.Ingress].
 func ConcernsGateways(storedAs string, spec []byte) bool {
 	switch storedAs {
 	case "httproute", "grpcroute":

@@ -68,9 +68,6 @@ func (r *Runner) Plan(req Request) (*canary.Plan, error) {
 	ro.ID = ro.DeriveID()
 	w := r.world(ro, now)
 	p.Problems = append(p.Problems, w.Check(ro)...)
-	if err := r.Members.RequireProtocol(state.TrafficProtocol); err != nil {
-		p.Problems = append(p.Problems, err.Error())
-	}
 	p.Regions = r.forecast(ro, w)
 	p.Warnings = append(parentWarnings(ro, r.Catalog.Rollouts()), warnings(p, w, req.Without)...)
 	return p, nil

@@ -81,13 +81,6 @@ func (s *Service) machineScope(r *pb.CreateMachineTokenRequest) (scope machineto
 				scope.Cluster, s.Self.Region)
 		}
 	}
-	for _, r := range s.Replicas() { // only this region must be upgraded, because other regions never read the token
-		if r.MaxProtocol < state.MachineProtocol {
-			return scope, apierror.Unmet("OLD_REPLICAS",
-				"machines can register only when every replica of the region supports protocol %d; "+
-					"upgrade %s/%s first", state.MachineProtocol, r.Region, r.Name)
-		}
-	}
 	return scope, nil
 }
 

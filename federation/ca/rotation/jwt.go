@@ -122,9 +122,7 @@ func (g jwtGate) Unaware(history *KeyHistory, k *Key) []Wait {
 	w, lifetimes := World(g), g.Plan.Policy.Lifetimes()
 	waits := w.pauseOrWindow(history.Ordered)
 	for _, m := range w.Members {
-		if len(m.Outdated) == 0 { // a region with an older release distributes no JWT keys, so there is nothing to wait for
-			waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Plan < k.Listed })...)
-		}
+		waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Plan < k.Listed })...)
 	}
 	// Allow extra time for cached bundles, because cloud providers and copies on a web server ignore the refresh hint.
 	return append(waits, w.waitForCaches(history, k, min(brief.Day, lifetimes.Every/4))...)

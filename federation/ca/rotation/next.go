@@ -29,8 +29,6 @@ type Member struct {
 	// CA is the region's CA in the registry, and Epoch is the epoch in its certificate.
 	CA    Key
 	Epoch uint64
-	// Outdated names its replicas whose release cannot rotate.
-	Outdated []string
 	// Report is nil unless there is a recent one.
 	Report *Report
 }
@@ -265,10 +263,6 @@ func (w World) begin(history *KeyHistory, active *Key) (*Step, []Wait) {
 		return nil, nil
 	}
 	waits := w.policyWaits(history, false) // no operator has ordered this rotation, so blocked windows apply
-	for _, m := range w.Members {
-		// Wait for replicas whose release cannot rotate. They would stall the rotation, and its start would rule out a downgrade.
-		waits = append(waits, m.outdated()...)
-	}
 	if len(waits) > 0 {
 		return nil, waits
 	}

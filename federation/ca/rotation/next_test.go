@@ -45,10 +45,6 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 			order: Order{Without: []string{"south"}},
 			root:  Silent, ca: Silent,
 		},
-		"an older build": {
-			change: func(_ *World, m *Member) { m.Report, m.Outdated = nil, []string{"a"} },
-			root:   Outdated, ca: Outdated,
-		},
 		"a replica with an older list": {
 			change: func(_ *World, m *Member) { m.Report.Acks[1].Sequence = 0 },
 			root:   Behind, ca: Behind,

@@ -10,7 +10,6 @@ type Why string
 
 const (
 	Silent    Why = "silent"     // a region or replica does not answer
-	Outdated  Why = "outdated"   // a replica runs a release that cannot rotate
 	Behind    Why = "behind"     // a replica answers, but has not acknowledged yet
 	Files     Why = "files"      // issued certificates, bundles or tokens have not expired yet
 	OldClient Why = "old-client" // like Files, for clients too old to follow the rotation
@@ -50,8 +49,6 @@ func (w Wait) String() string {
 	switch w.Why {
 	case Silent:
 		return who + " has not acknowledged, and does not answer"
-	case Outdated:
-		return who + " runs a release that cannot rotate"
 	case Behind:
 		return who + " has not acknowledged yet"
 	case Paused:
@@ -139,21 +136,12 @@ func (m *Member) absent() []Wait {
 	if m == nil {
 		return nil
 	}
-	waits := m.outdated()
-	if m.Report == nil && len(waits) == 0 {
+	if m.Report == nil {
 		return []Wait{{Region: m.Name, Why: Silent}}
 	}
-	for i := 0; m.Report != nil && i < len(m.Report.Silent); i++ {
-		if name := m.Report.Silent[i]; !slices.Contains(m.Outdated, name) {
-			waits = append(waits, Wait{Region: m.Name, Who: "replica " + name, Why: Silent})
-		}
-	}
-	return waits
-}
-
-func (m *Member) outdated() (waits []Wait) {
-	for _, name := range m.Outdated {
-		waits = append(waits, Wait{Region: m.Name, Who: "replica " + name, Why: Outdated})
+	var waits []Wait
+	for _, name := range m.Report.Silent {
+		waits = append(waits, Wait{Region: m.Name, Who: "replica " + name, Why: Silent})
 	}
 	return waits
 }

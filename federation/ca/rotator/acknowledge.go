@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/ca/rotation"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/internal/api/pb"
@@ -21,7 +23,10 @@ const maxReport = 1 << 20
 
 // Follow returns the task that every replica runs at each [Tick]: it follows the plan and acknowledges it.
 func (r *Rotator) Follow() func(context.Context) error {
-	if slices.Contains(r.outdated(r.Members.Self.Region), r.Members.Self.Name) { // the replica last ran a release that kept no ledger
+	keptNoLedger := func(stored catalog.Replica) bool { // the data directory is from release 0.1
+		return stored.Name == r.Members.Self.Name && stored.MaxProtocol > 0 && stored.MaxProtocol < raftprotocol.Rotation
+	}
+	if slices.ContainsFunc(r.Members.Of(r.Members.Self.Region), keptNoLedger) {
 		r.Certs.Ledger.Doubt() // marks the ledger of issued certificates as incomplete
 	}
 	return r.paced(func(ctx context.Context) error {

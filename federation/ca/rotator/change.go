@@ -41,9 +41,6 @@ func (r *Rotator) Change(ctx context.Context, change *pb.ChangeCARequest, actor,
 	if change.GetAction() == handover && change.GetRegion() == decidingRegion {
 		return &pb.ChangeCAResponse{Plan: []string{"Region " + decidingRegion + " is the authority region already."}}, nil
 	}
-	if outdated := r.outdated(decidingRegion); len(outdated) > 0 {
-		return nil, failedPrecondition("expected this release on every replica of region %s, found an older one on %s; upgrade that first", decidingRegion, strings.Join(outdated, ", "))
-	}
 	req := &pb.ForwardCAChangeRequest{Change: change, Region: self, Actor: actor, Origin: origin}
 	var answer *pb.ForwardCAChangeResponse
 	var err error

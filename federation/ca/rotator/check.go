@@ -133,8 +133,6 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 	case rotation.Silent: // a region or a replica does not answer
 		p.Action = seeRotation + "start it, or check the network; " + meanwhile + ". To continue without it, run " +
 			a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
-	case rotation.Outdated:
-		p.Action = "upgrade it; " + meanwhile
 	case rotation.OldClient:
 		p.Action = seeRotation + "upgrade federator in these clients. To continue although they will fail, run " +
 			a.inAuthority(rotateCommand(w)+" --without-workloads")

@@ -80,8 +80,6 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 			"Only if it is lost or cannot be trusted, run federator region remove " + w.GetRegion()
 	case why == rotation.Silent: // a region or a replica does not answer
 		p.Action = seeRotation + "start it, or check the network. " + skip
-	case why == rotation.Outdated:
-		p.Action = seeRotation + "upgrade it. " + skip
 	case why == rotation.Files, why == rotation.OldClient, why == rotation.Caches: // workloads may still have an older bundle
 		p.Severity = feature.Warning
 		p.Subject = "the root"

@@ -33,7 +33,7 @@ func (r *Rotator) decide(ctx context.Context) error {
 	r.deciding.Lock()
 	defer r.deciding.Unlock()
 	for range maxRounds {
-		if r.authority() != r.Members.Self.Region || !r.Authority.MaySign() || !r.Region.Understands(state.RotationProtocol) {
+		if r.authority() != r.Members.Self.Region || !r.Authority.MaySign() {
 			return nil
 		}
 		rev, err := r.revise()
@@ -109,7 +109,7 @@ func (r *Rotator) world(plan *rotation.Plan, now time.Time) rotation.World {
 		if err != nil || region.Removed {
 			continue
 		}
-		m := rotation.Member{Name: region.Name, CA: rotation.KeyOf(cert, issuers[string(cert.AuthorityKeyId)]), Outdated: r.outdated(region.Name)}
+		m := rotation.Member{Name: region.Name, CA: rotation.KeyOf(cert, issuers[string(cert.AuthorityKeyId)])}
 		_, m.Epoch, _ = identity.RegionOf(cert) // the federation's root issued this certificate, so it names a region
 		r.mu.Lock()
 		m.Report, _ = r.reports.get(region.Name)

@@ -74,7 +74,7 @@ func (r *Rotator) keyringGate(ctx context.Context, w rotation.World, history *ro
 	laggards := r.LaggingRegions(ctx, local)
 	for _, m := range w.Members {
 		switch {
-		case w.Plan.Version > 0 && len(m.Outdated) == 0: // a plan exists, and all of the region's replicas are new enough to acknowledge
+		case w.Plan.Version > 0: // the replicas acknowledge only once a plan exists
 			waits = append(waits, m.Lagging(history, func(a rotation.Ack) bool { return a.Keyring < local.Version })...)
 		case slices.Contains(laggards, m.Name):
 			waits = append(waits, rotation.Wait{Region: m.Name, Why: rotation.Behind})

@@ -47,16 +47,6 @@ func (r *Rotator) awaitHandover(ctx context.Context, to string) error {
 	if !slices.Contains(r.Members.Others(), to) {
 		return failedPrecondition("expected one of the other member regions (%s), found %.64q", strings.Join(r.Members.Others(), ", "), to)
 	}
-	var older []string
-	for _, region := range r.Members.Regions() {
-		for _, name := range r.olderThan(region, state.HandoverProtocol) {
-			older = append(older, region+"/"+name)
-		}
-	}
-	if len(older) > 0 {
-		return failedPrecondition("a handover needs this release on every replica, and an older one runs on %s; upgrade that first",
-			brief.List(older, maxNamed))
-	}
 	for asked := time.Now(); ; {
 		err := r.checkHandover(r.Certs.Plan(), to, asked)
 		if err == nil || time.Since(asked) > handoverPatience || !wait.For(ctx, Tick) {

@@ -50,7 +50,7 @@ func (r *Rotator) reconcileCA(ctx context.Context, plan *rotation.Plan) error {
 		updated.Next, updated.Round = nil, 0 // that key is no longer pending
 	}
 	needsNextKey := history.Round != 0 && history.Pending() == nil && updated.Round < history.Round
-	if needsNextKey && r.Region.Understands(state.RotationProtocol) {
+	if needsNextKey {
 		key, err := identity.NewKey()
 		if err == nil {
 			updated.Next, err = identity.MarshalKey(key)

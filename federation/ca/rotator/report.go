@@ -30,10 +30,6 @@ func (r *Rotator) authority() string { return cmp.Or(r.Certs.Plan().Authority, r
 // check reports that.
 func (r *Rotator) report(ctx context.Context) error {
 	authority := r.authority()
-	// Send nothing while the authority region has no plan yet and has replicas of a release that does not accept reports.
-	if r.Certs.Plan().Version == 0 && len(r.outdated(authority)) > 0 {
-		return nil
-	}
 	req, err := r.signedReport()
 	if req == nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/ca/issuer"
 	"github.com/federator/federator/federation/ca/keystore"
 	"github.com/federator/federator/federation/ca/rotation"
@@ -130,27 +131,12 @@ func (r *Rotator) learn(trust *pb.SignedTrust, progress *pb.RotationProgress) {
 	}
 }
 
-// outdated names the replicas of a region whose release cannot rotate.
-func (r *Rotator) outdated(region string) []string {
-	return r.olderThan(region, state.RotationProtocol)
-}
-
-// olderThan names the replicas of a region whose release lacks a protocol.
-func (r *Rotator) olderThan(region string, protocol int) (names []string) {
-	for _, replica := range r.Members.Of(region) {
-		if replica.MaxProtocol > 0 && replica.MaxProtocol < protocol { // 0 means that the record does not say
-			names = append(names, replica.Name)
-		}
-	}
-	return names
-}
-
 // preventDowngrade prevents a downgrade of the region to a release without rotation, which would drop the next key.
 func (r *Rotator) preventDowngrade(ctx context.Context) error {
-	if r.Region.About().Protocol >= state.RotationProtocol {
+	if r.Region.About().Protocol >= raftprotocol.Rotation {
 		return nil
 	}
-	return r.Region.Write(ctx, &state.RaiseProtocol{Protocol: state.RotationProtocol})
+	return r.Region.Write(ctx, &state.RaiseProtocol{Protocol: raftprotocol.Rotation})
 }
 
 func (r *Rotator) secret(name string) (s state.Secret) {

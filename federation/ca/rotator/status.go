@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -98,9 +97,6 @@ func keyToPB(level rotation.Level, of string, k *rotation.Key) *pb.CAKey {
 }
 
 func (r *Rotator) notes(plan *rotation.Plan) (notes []string) {
-	if old := r.outdated(r.authority()); len(old) > 0 {
-		notes = append(notes, fmt.Sprintf("Nothing rotates until %s of the authority region %s run this release.", strings.Join(old, ", "), r.authority()))
-	}
 	if warning := r.upstreamWarning(plan.Root.Active()); warning != "" {
 		notes = append(notes, constraintsNote(warning))
 	}

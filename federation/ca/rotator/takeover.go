@@ -49,11 +49,6 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	case sealedSpare == nil:
 		return nil, nil, failedPrecondition("region %s has not received the spare root; run this in another region, with --force if the authority region still answers", self)
 	}
-	for _, region := range r.Members.Others() {
-		if len(r.outdated(region)) > 0 {
-			effects = append(effects, "Region "+region+" runs a release that does not support all of this change: upgrade it.")
-		}
-	}
 	if change.GetDryRun() {
 		return &pb.ChangeCAResponse{Plan: effects, SealedSpare: sealedSpare}, rev.plan, nil
 	}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/kinds"
-	"github.com/federator/federator/kinds/egress"
 )
 
 // Declaration declares the kind. Operators apply the services of machines. Those of pods stay in their cluster.
@@ -23,7 +23,7 @@ func Declaration() *kinds.Kind {
 			Aliases:    []string{"extsvc"},
 			Namespaced: true,
 			Role:       catalog.RoleOperator,
-			Protocol:   egress.Protocol,
+			Protocol:   raftprotocol.Machines,
 			Kubernetes: kinds.Resource{Component: kindindex.Sidecars},
 		},
 		Required: []string{"hosts", "ports"},

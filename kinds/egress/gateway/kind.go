@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kindindex"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 )
 
@@ -17,8 +18,6 @@ const (
 	CopiedAs catalog.ObjectKind = "clusteregressgateway"
 	// GrantsKind is that of the records of package grants.
 	GrantsKind catalog.ObjectKind = "egressgrants"
-	// Protocol is the Raft protocol that came with egress gateways.
-	Protocol = 17
 )
 
 // Declaration declares the kind. One object holds for all regions, so its Kubernetes resource has no namespace.
@@ -29,7 +28,7 @@ func Declaration() *kinds.Kind {
 			Plural:     "egressgateways",
 			StoredAs:   StoredAs,
 			Role:       catalog.RoleAdmin,
-			Protocol:   Protocol,
+			Protocol:   raftprotocol.Defaults,
 			Kubernetes: kinds.Resource{Component: kindindex.Core, CopiedAs: CopiedAs},
 		},
 		Required: []string{"namespaces", "regions"},

@@ -134,7 +134,7 @@ func (a *app) install(ctx context.Context, flags installFlags, passed func(flag 
 		return err
 	}
 	values.Cluster = cmp.Or(values.Cluster, values.Region)
-	if err := install.MayInstallNetwork(&facts, values.Network, values.Image); err != nil {
+	if err := install.MayInstallNetwork(&facts, values.Network); err != nil {
 		return err
 	}
 	if flags.keyFile != "" {

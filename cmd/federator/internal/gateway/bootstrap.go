@@ -138,19 +138,12 @@ func isLoopback(address string) bool {
 // findReplicas adds the xDS servers of the agent's region to b, and returns the identity that they require of a gateway.
 func (a *app) findReplicas(ctx context.Context, b *bootstrap.Config) (identity.ID, error) {
 	var servers *pb.ListXDSServersResponse
-	var members *pb.MembersResponse
 	err := a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) (err error) {
-		if servers, err = agent.ListXDSServers(ctx, &pb.ListXDSServersRequest{}); err == nil {
-			members, err = agent.Members(ctx, &pb.MembersRequest{Region: servers.GetRegion()})
-		}
+		servers, err = agent.ListXDSServers(ctx, &pb.ListXDSServersRequest{})
 		return err
 	})
 	if err != nil {
 		return identity.ID{}, err
-	}
-	if old := replicasWithoutGatewaySupport(members); len(old) > 0 {
-		return identity.ID{}, fmt.Errorf("gateways require Raft protocol %d, which these replicas of region %s do not support: %s; upgrade them first",
-			catalog.NetworkProtocol, servers.GetRegion(), output.Sanitize(strings.Join(old, ", ")))
 	}
 	if err := a.addServers(b, servers); err != nil {
 		return identity.ID{}, err
@@ -186,15 +179,6 @@ func (a *app) addServers(b *bootstrap.Config, servers *pb.ListXDSServersResponse
 			servers.GetRegion())
 	}
 	return nil
-}
-
-func replicasWithoutGatewaySupport(members *pb.MembersResponse) (names []string) {
-	for _, m := range members.GetMembers() {
-		if m.GetReplica().GetMaxProtocol() < catalog.NetworkProtocol {
-			names = append(names, m.GetReplica().GetName())
-		}
-	}
-	return names
 }
 
 // prepareDirs creates the certificate's directory and writes the SDS files. It fails if it finds a certificate that is not for

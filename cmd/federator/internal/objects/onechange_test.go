@@ -86,22 +86,6 @@ func TestWriteThatRaftRefusesChangesNothing(t *testing.T) {
 	}
 }
 
-// If a replica is too old for atomic batches, apply writes the objects one by one, and warns about that.
-func TestOlderReplicasGetOneObjectAtATime(t *testing.T) {
-	a := newAgent(t, builtin.Kinds())
-	older := a.server.Self
-	older.MaxProtocol = batchProtocol - 1
-	_, err := a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.UpdateReplica{Replica: older})
-	must.OK(t, err)
-	const warning = "warning: this is not one change"
-	// Batches came with protocol 16, so the input has only kinds of protocol 15. The output must contain the last arguments.
-	a.succeeds(kindsOfProtocol15(a), "apply --dry-run -f -", warning, "protocol 16")
-	a.succeeds(kindsOfProtocol15(a), "apply -f -", warning)
-	if out := a.succeeds(kindsOfProtocol15(a), "apply -f -"); strings.Contains(out, " created") || strings.Contains(out, warning) {
-		t.Errorf("expected every object to be unchanged, found:\n%s", out)
-	}
-}
-
 // Each command changes only one object, because checkout is unchanged in the second. So the region must not move to batchProtocol,
 // which would prevent a downgrade.
 func TestApplyOfOneObjectAllowsDowngrade(t *testing.T) {
