@@ -15,7 +15,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		ingress/kubefeed ingress/provisioner install install/keeping install/probe kube kube/attest kube/exports
 		kube/imports kube/laptop kube/pod kube/podrecovery kube/podsigner kube/podzones mesh/cni mesh/localsource mesh/podpatch
 		replica replica/admission replica/inpod replica/kubecluster replica/kubesync replica/objectsync
-		signals/health
+		signals/health cmd/federator/internal/objects test/stored
 	`},
 	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `
 		cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/demo
@@ -23,7 +23,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		ingress/edgefilters ingress/ingressxds ingress/ratelimit machine/mesh machine/workloadapi mesh/eastwest/eastwestxds
 		mesh/egressxds mesh/sidecarxds replica replica/inpod replica/xdsserver signals/health telemetry/cause
 		telemetry/envoystats telemetry/lrs telemetry/tap telemetry/taprelay test/internal/transparency xds/ir xds/relay
-		xds/translate xds/translate/grpc
+		xds/translate xds/translate/grpc cmd/federator/internal/objects test/stored
 	`},
 }
 
