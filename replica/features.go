@@ -3,7 +3,6 @@ package replica
 import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/connprobe"
-	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/failover/failback"
 	"github.com/federator/federator/failover/rollout/errorfailover"
@@ -12,7 +11,6 @@ import (
 	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/lostwrites"
-	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/selfcheck"
 	"github.com/federator/federator/machine/hostendpoints"
 	"github.com/federator/federator/machine/leaserestore"
@@ -35,16 +33,13 @@ func (r *Replica) listFeatures() []feature.Feature {
 	region := r.info.Replica.Region
 	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance} // Meta names the caller of a write
 	appliedHosts := hostendpoints.NewApplied(r.info.Replica, r.catalog, r.region, lookup.System, r.log)
-	store := &objectapi.Store{
-		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Started: r.started, Now: r.clock.Now,
-		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
-	}
+	store := r.operatorStore()
 	var withheldAnswers feature.Feature
 	if r.kube != nil {
 		withheldAnswers.Snapshot = r.kube.Withheld.Snapshot
 	}
 	// Evacuations use the same view of the federation as the plans of drills.
-	plans := &drillrun.Service{Store: store, MeasuredTraffic: r.drills.MeasuredTraffic, CallGraph: r.drills.Calls.Graph, Polls: r.drills.Polls}
+	plans := r.drillService(store)
 	whatIf := &whatif.Service{
 		Catalog: r.catalog,
 		Graph:   r.drills.Calls.Graph,

@@ -10,5 +10,5 @@ import (
 
 // objects returns the service behind "federator apply", for a caller with every role.
 func (r *Replica) objects() kindspb.ObjectsServer {
-	return r.operatorServer().Objects(builtin.Kinds(), func(context.Context, catalog.Role) error { return nil })
+	return r.operator.Objects(builtin.Kinds(), func(context.Context, catalog.Role) error { return nil })
 }

@@ -1,79 +1,112 @@
 package replica
 
 import (
-	"cmp"
 	"context"
+	"crypto/rand"
 	"net"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drillrun"
+	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/ingress/ingresscheck"
 	"github.com/federator/federator/internal/api/livepb"
-	"github.com/federator/federator/kube"
+	"github.com/federator/federator/mesh/strictmtls"
 	"github.com/federator/federator/peering/rpc"
-	"github.com/federator/federator/replica/diagnose"
+	"github.com/federator/federator/replica/explain"
 	"github.com/federator/federator/replica/operator"
 	"github.com/federator/federator/replica/ui/live"
 )
 
 // operatorServer builds the operator API, which the command line calls, from the replica's components.
 func (r *Replica) operatorServer() *operator.Server {
-	c := operator.Config{
-		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Authority: r.info.Authority,
-		Zone: r.cfg.Zone, DNS: len(r.cfg.Listen.DNS) > 0 || r.info.Replica.DNSAddress != "", Started: r.started,
+	store := r.operatorStore()
+	sidecars := r.plaintextSurveyor()
+	gateways := &ingresscheck.Gateways{Follower: r.ingress, Local: r.kube.Directory(), Faults: r.xds.IngressFaults}
+	return operator.New(operator.Config{
+		Store: store,
+		Zone:  r.cfg.Zone,
+		Log:   r.log,
 
-		Known: r.members, Catalog: r.catalog, Raft: r.region, Proposer: r.region, Gossip: r.gossip, Trust: r.verifier,
-		XDS: r.xds, Rotations: r.rotator, Workloads: r.workloads,
-		RecentCalls:     r.recentCalls,
+		Raft:       r.region,
+		Gossip:     r.gossip,
+		XDS:        r.xds,
+		Rotations:  r.rotator,
+		Workloads:  r.workloads,
+		Trust:      r.verifier,
+		Provenance: r.provenance,
+		Signer:     r.certs.Signer,
+
+		Drills:    r.drillService(store),
+		Rollouts:  r.rollouts,
+		Explainer: r.explainer(sidecars, gateways),
+		Sidecars:  sidecars,
+		Ingress:   gateways,
+
+		Facts:        newFacts(r),
+		Health:       r.health,
+		DialEndpoint: new(net.Dialer).DialContext,
+		Links:        r.importer.Status,
+		ReachSince:   r.observer.Since,
+		Answering:    r.observer.Answering,
+
+		RemoveRegion:  r.authority.Remove,
+		Revoke:        r.authority.Revoke,
+		BackupHead:    r.backupHead,
+		Keyring:       r.rotator.KeyringStatus,
+		RotateKeyring: r.rotateKeyring,
+		MarkLeft:      r.departure.markLeft,
+		Left:          r.departure.finishLeaving,
+	})
+}
+
+// operatorStore returns the region's state, for changes in the name of a caller.
+func (r *Replica) operatorStore() *objectapi.Store {
+	callers := provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}
+	return &objectapi.Store{
+		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Started: r.started, Now: r.clock.Now,
+		Catalog: r.catalog, Known: r.members, Raft: r.region, Proposer: r.region, Meta: callers.Meta,
+	}
+}
+
+func (r *Replica) drillService(store *objectapi.Store) *drillrun.Service {
+	return &drillrun.Service{
+		Store:           store,
+		Random:          rand.Reader,
 		MeasuredTraffic: r.drills.MeasuredTraffic,
 		CallGraph:       r.drills.Calls.Graph,
 		Polls:           r.drills.Polls,
-
-		Links: r.importer.Status, ReachSince: r.observer.Since, Answering: r.observer.Answering, WaitingFor: r.ready.WaitingFor,
-		CacheError: r.cache.Err, Unreached: r.unreached, Strangers: r.rotator.UnregisteredRegions, ProbeFault: r.probeFault.current,
-		Renewal: r.certs.Renewer.State, Chain: r.keys.Source.Chain, Signer: r.certs.Signer, LockedOut: r.keystore.Locked,
-		Attesting: r.admission.Attesting(), Upstream: r.verifier.Upstream, Provenance: r.provenance, DialEndpoint: new(net.Dialer).DialContext,
-
-		BackupHead: r.backupHead, RemoveRegion: r.authority.Remove, Revoke: r.authority.Revoke,
-		Keyring: r.rotator.KeyringStatus, RotateKeyring: r.rotateKeyring,
-		Diagnostics: &diagnose.Diagnostics{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive, Publisher: r.publisher,
-			Panics: &r.panics, Features: r.features},
-
-		Health:   r.health,
-		Traffic:  r.traffic,
-		Rollouts: r.rollouts,
-		Sidecars: r.plaintextSurveyor(),
-		External: r.external,
-		Ingress:  &ingresscheck.Gateways{Follower: r.ingress, Local: r.kube.Directory(), Faults: r.xds.IngressFaults},
-
-		MarkLeft: r.departure.markLeft, Left: r.departure.finishLeaving,
-		Now: r.clock.Now, Log: r.log,
 	}
-	// Ramp says how far traffic has returned to recovered localities. DNS and xDS each track that for their own answers.
-	c.Ramp = r.xds.Ramp
-	if r.dns != nil {
-		c.Ramp = r.dns.Ramp
+}
+
+// explainer builds what answers "federator resolve" and "federator explain".
+func (r *Replica) explainer(sidecars *strictmtls.Surveyor, gateways *ingresscheck.Gateways) *explain.Explainer {
+	e := &explain.Explainer{
+		Self:        r.info.Replica,
+		TrustDomain: r.info.TrustDomain,
+		Zone:        r.cfg.Zone,
+		Catalog:     r.catalog,
+		Known:       r.members,
+		Now:         r.clock.Now,
+		XDSClients:  r.xdsServersWithClients,
+		Cluster:     sidecars.Cluster,
+		External:    r.external,
+		Ingress:     gateways,
+		Withdrawal: func(name catalog.ServiceName) string {
+			how, _ := r.history.Withdrawal(name)
+			return how
+		},
+		Ramp: r.xds.Ramp,
 	}
-	rights := cmp.Or(r.pod, &Pod{}).Rights // tracks denied RBAC permissions; nil outside a pod
+	if r.dns != nil { // DNS and xDS each track for their own answers how far traffic has returned to recovered localities
+		e.Ramp = r.dns.Ramp
+	}
 	if r.kube != nil {
-		rights = r.kube.Rights
-		c.VIPs, c.Signing = r.kube.VIPs.Lookup, r.kube.Signer.Fault
-		c.PodZone = r.kube.PodZone
-		c.Imports = func() operator.Imports { return operator.Imports(r.kube.Writer.Status()) }
+		e.VIPs = r.kube.VIPs.Lookup
+		e.PodZone = r.kube.PodZone
 	}
-	if r.endpoint != nil {
-		c.EndpointFault = r.endpoint.Fault
-	}
-	if r.pod != nil {
-		c.Pods = operator.Pods{Namespace: r.pod.Namespace, StatefulSet: r.pod.StatefulSet}
-	}
-	if rights != nil {
-		c.MissingRights = func() []operator.MissingRight { return missingPermissions(rights) }
-	}
-	return operator.New(c)
+	return e
 }
 
 // rotateKeyring starts a rotation, and unseals the new keyring at once, so that the command's answer shows it.
@@ -85,45 +118,11 @@ func (r *Replica) rotateKeyring(ctx context.Context, without []string) error {
 	return nil
 }
 
-// missingPermissions returns the permissions that the Kubernetes API server denies to this replica.
-func missingPermissions(rights *kube.Rights) (out []operator.MissingRight) {
-	for _, d := range rights.Denied() {
-		out = append(out, operator.MissingRight{Right: d.Right(), Where: strings.Trim(d.Namespace+"/"+d.Name, "/"), Role: d.Role(), Since: d.Since})
-	}
-	return out
-}
-
-// unreached returns the replicas of the region that are unreachable at their advertised addresses. It
-// combines this replica's connection tests with the results that other replicas reported for it.
-func (r *Replica) unreached() (out []operator.Unreached) {
-	add := func(replica, by, address, err string) {
-		if err != "" {
-			out = append(out, operator.Unreached{Replica: replica, By: by, Address: address, Error: err})
-		}
-	}
-	self := r.info.Replica.Name
-	for sibling, f := range r.addrs.Findings(time.Now()) { // other replicas' connections to this one
-		add(self, sibling, f.GetPeerAddress(), f.GetPeerError())
-		add(self, sibling, f.GetGossipAddress(), f.GetGossipError())
-	}
-	records := r.members.Siblings()
-	for _, trial := range r.addrs.Trials.List() { // this replica's connections to the other ones
-		add(trial.Replica, self, trial.Peer, trial.PeerErr)
-		add(trial.Replica, self, trial.Gossip, trial.GossipErr)
-		i := slices.IndexFunc(records, func(s catalog.Replica) bool { return s.Name == trial.Replica })
-		if i >= 0 && records[i].PeerAddress != trial.Peer { // the region's record still has an old address
-			add(trial.Replica, self, records[i].PeerAddress, "it advertises the address "+trial.Peer+" now")
-		}
-	}
-	slices.SortFunc(out, operator.Unreached.Compare)
-	return out
-}
-
 // openLive serves the streams behind the web page.
 func (r *Replica) openLive(operators *operator.Server, access *rpc.Access) {
 	c := live.Config{
 		Catalog: r.catalog, Operator: operators, TrustDomain: r.info.TrustDomain,
-		Ramp: operators.Ramp, RequireRole: access.RequireRole, StaleReason: r.region.StaleReason,
+		Ramp: operators.Explainer.Ramp, RequireRole: access.RequireRole, StaleReason: r.region.StaleReason,
 		Zone: r.cfg.Zone, Health: r.health, Ingress: r.ingress.Store, External: r.external, Plaintext: r.load.PlaintextCalls,
 		PlaintextCallers: r.plaintextSurveyor().Callers,
 		XDSServers:       r.xdsServersWithClients,

@@ -20,7 +20,6 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
-	"github.com/federator/federator/replica/operator"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/suite"
 )
@@ -165,7 +164,7 @@ func (a *agent) joinToken(t *testing.T) token.Token {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	_, err = a.region.Propose(ctx, a.region.Meta(), &state.CreateToken{
-		ID: tok.ID, Hash: hash[:], Purpose: operator.JoinPurpose{}.String(), Expires: tok.Expires,
+		ID: tok.ID, Hash: hash[:], Purpose: token.JoinPurpose{}.String(), Expires: tok.Expires,
 	})
 	if err != nil {
 		t.Fatal(err)

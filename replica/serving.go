@@ -91,7 +91,7 @@ func (r *Replica) openServers() (err error) {
 	kindspb.RegisterObjectsServer(r.servers.Main, r.operator.Objects(builtin.Kinds(), access.RequireRole))
 	config, _ := json.Marshal(r.cfg) // cannot fail: Config has only plain values
 	supportpb.RegisterSupportServer(r.servers.Main, &supportServer{Config: config, Metrics: r.metrics})
-	routespb.RegisterRoutesServer(r.servers.Main, r.operator.RoutesServer())
+	routespb.RegisterRoutesServer(r.servers.Main, r.operator.Explainer)
 	r.openLive(r.operator, access)
 	enrollment := enroll.NewServer(r.admission, time.Now, r.log.WithGroup("join"))
 	enrollment.Reports, enrollment.Workloads = r.rotator.ReportedUnauthenticated, r.workloads

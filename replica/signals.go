@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/kinds/egress/external"
-	"github.com/federator/federator/replica/diagnose"
+	"github.com/federator/federator/replica/policycheck"
 	"github.com/federator/federator/signals/loadreport"
 	"github.com/federator/federator/telemetry/lrs"
 	"github.com/federator/federator/telemetry/taprelay"
@@ -69,9 +69,9 @@ func (n serviceNames) RoutedTo(backend catalog.ServiceName) []catalog.ServiceNam
 }
 
 // recentCalls returns which caller has called which service, according to the region's load reports.
-func (r *Replica) recentCalls() []diagnose.Call {
+func (r *Replica) recentCalls() []policycheck.Call {
 	rows := r.load.Store.Read(loadreport.Last(catalog.ServiceName{}, loadreport.Retention)).Rows // the zero name selects all services
-	return slices.Collect(maps.Keys(loadreport.GroupBy(rows, func(k loadreport.Key) diagnose.Call {
-		return diagnose.Call{Caller: k.Caller, Service: k.Service, Cluster: k.Cluster}
+	return slices.Collect(maps.Keys(loadreport.GroupBy(rows, func(k loadreport.Key) policycheck.Call {
+		return policycheck.Call{Caller: k.Caller, Service: k.Service, Cluster: k.Cluster}
 	})))
 }

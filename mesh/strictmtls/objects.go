@@ -21,13 +21,13 @@ func (p *Policies) Objects() objectapi.Feature {
 		return &planning
 	}
 	apply := func(ctx context.Context, s *objectapi.Store, c *objectapi.Change, m policykinds.MTLS, r *kindspb.ChangeRequest) error {
-		_, err := through(s).Require(ctx, &pb.RequireMTLSRequest{
+		_, err := through(s).RequireMTLS(ctx, &pb.RequireMTLSRequest{
 			Service: c.Name, Ports: m.Ports, Redirect: m.Redirect, Callers: m.Callers, Loosen: r.GetLoosen(), Force: r.GetForce(),
 		})
 		return err
 	}
 	remove := func(ctx context.Context, s *objectapi.Store, c *objectapi.Change, _ *kindspb.ChangeRequest) error {
-		_, err := through(s).Delete(ctx, &pb.DeleteMTLSRequest{Service: c.Name})
+		_, err := through(s).DeleteMTLS(ctx, &pb.DeleteMTLSRequest{Service: c.Name})
 		return err
 	}
 	handler := objectapi.Handler{Apply: objectapi.WithSpec(apply), Delete: objectapi.OneByOne(remove), List: listMTLSObjects, InTurn: true}

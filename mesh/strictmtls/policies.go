@@ -63,8 +63,8 @@ func (s *Policies) addMTLSSources(info *pb.MTLSInfo, cond *catalog.Conditions, s
 	return merged
 }
 
-// List lists the services that require mTLS.
-func (s *Policies) List(r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
+// ListMTLS lists the services that require mTLS.
+func (s *Policies) ListMTLS(_ context.Context, r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
 	cond := s.Catalog.Conditions()
 	all := map[string]*pb.MTLSInfo{}
 	sources := mtlsFromClusters(cond)
@@ -84,9 +84,9 @@ func (s *Policies) List(r *pb.ListMTLSRequest) (*pb.ListMTLSResponse, error) {
 	return out, err
 }
 
-// Delete deletes an admin's mTLS policy for a service, and the requirements that remain from
+// DeleteMTLS deletes an admin's mTLS policy for a service, and the requirements that remain from
 // deleted Kubernetes objects. Nothing else turns mTLS off. It reports the clusters that still require it.
-func (s *Policies) Delete(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.DeleteMTLSResponse, error) {
+func (s *Policies) DeleteMTLS(ctx context.Context, r *pb.DeleteMTLSRequest) (*pb.DeleteMTLSResponse, error) {
 	var keys []catalog.ObjectKey
 	o, notFound := s.Get(catalog.KindMTLS, r.GetService())
 	if notFound == nil {

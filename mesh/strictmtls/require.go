@@ -18,9 +18,9 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// Require requires mTLS for a service. Every cluster that exports it must list its identities, or
+// RequireMTLS requires mTLS for a service. Every cluster that exports it must list its identities, or
 // have sidecars.
-func (s *Policies) Require(ctx context.Context, r *pb.RequireMTLSRequest) (*pb.MTLSInfo, error) {
+func (s *Policies) RequireMTLS(ctx context.Context, r *pb.RequireMTLSRequest) (*pb.MTLSInfo, error) {
 	service, err := s.mtlsService(r.GetService())
 	if err != nil {
 		return nil, err

@@ -106,8 +106,8 @@ func (s ExportRules) auditForce(ctx context.Context, changes []*objectapi.Change
 	return err
 }
 
-// Check reports whether the current rules allow a cluster to export a service.
-func (s ExportRules) Check(_ context.Context, r *pb.CheckExportRequest) (*pb.CheckExportResponse, error) {
+// CheckExport reports whether the current rules allow a cluster to export a service.
+func (s ExportRules) CheckExport(_ context.Context, r *pb.CheckExportRequest) (*pb.CheckExportResponse, error) {
 	name, err := catalog.ParseServiceName(r.GetService())
 	if err == nil {
 		err = catalog.ValidateCluster(r.GetCluster())

@@ -24,8 +24,8 @@ const maxNamed = 10
 // RegionTrust answers the calls for the trust between regions.
 type RegionTrust struct{ *objectapi.Store }
 
-// Set sets the regions whose tokens and operators this region trusts.
-func (s RegionTrust) Set(ctx context.Context, r *pb.SetRegionTrustRequest) (*pb.SetRegionTrustResponse, error) {
+// SetRegionTrust sets the regions whose tokens and operators this region trusts.
+func (s RegionTrust) SetRegionTrust(ctx context.Context, r *pb.SetRegionTrustRequest) (*pb.SetRegionTrustResponse, error) {
 	if r.GetAll() && len(r.GetRegions()) > 0 {
 		return nil, apierror.Invalid("expected all regions or a list of them, found both")
 	}
@@ -67,8 +67,8 @@ func (s RegionTrust) lostWith(trust catalog.RegionTrust) (lost []string) {
 	return lost
 }
 
-// List lists which regions each region trusts.
-func (s RegionTrust) List(_ context.Context, r *pb.ListRegionTrustRequest) (*pb.ListRegionTrustResponse, error) {
+// ListRegionTrust lists which regions each region trusts.
+func (s RegionTrust) ListRegionTrust(_ context.Context, r *pb.ListRegionTrustRequest) (*pb.ListRegionTrustResponse, error) {
 	part, next, err := objectapi.Page(r.GetPage(), s.Known.Regions(), func(region string) string { return region },
 		func(region string) *pb.RegionTrustInfo {
 			trust, known := s.Catalog.RegionTrust(region)
@@ -92,7 +92,7 @@ func applyRegionTrustObject(
 	ctx context.Context, s *objectapi.Store, c *objectapi.Change, t kinds.RegionTrust, r *kindspb.ChangeRequest,
 ) error {
 	if c.Name == s.Self.Region {
-		_, err := RegionTrust{s}.Set(ctx, &pb.SetRegionTrustRequest{All: t.All, Regions: t.Regions, Force: r.GetForce()})
+		_, err := RegionTrust{s}.SetRegionTrust(ctx, &pb.SetRegionTrustRequest{All: t.All, Regions: t.Regions, Force: r.GetForce()})
 		return err
 	}
 	// The output of "get" includes the other regions, and must be accepted as it is.

@@ -42,7 +42,7 @@ const (
 // Service removes replicas from their region. The fields are documented on operator.Config.
 type Service struct {
 	*credentials.Service
-	XDS xdsclients.XDS // may be nil
+	XDS xdsclients.XDS
 	// CouldOpen reports whether a replica may ever have held one of the region's CAs.
 	CouldOpen      func(catalog.Replica) bool
 	ChangeCA       func(context.Context, *pb.ChangeCARequest) (*pb.ChangeCAResponse, error)
@@ -51,8 +51,9 @@ type Service struct {
 	RotateKeyring  func(ctx context.Context, without []string) error
 	MarkLeft, Left func() // called, in this order, when this replica itself leaves
 	Log            *slog.Logger
-	// Removing is set once this replica has asked its region to remove it. It outlives the call.
-	Removing *atomic.Bool
+
+	// removing is set once this replica has asked its region to remove it.
+	removing atomic.Bool
 }
 
 // Leave permanently removes a replica from this region. It hands over the leadership and its vote, its
@@ -68,7 +69,7 @@ func (s *Service) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveRespo
 	isSelf := leaver.Name == s.Self.Name
 	heldCA := consensus.RoleOf(s.Stats(), leaver.RaftID()) != "standby" || s.CouldOpen(leaver) // every voter has the CA's key
 	out := &pb.LeaveResponse{}
-	servesClients := s.XDS != nil && len(replicas) > 1 && s.answers(leaver)
+	servesClients := len(replicas) > 1 && s.answers(leaver)
 	if !alreadyRemoved {
 		if out.Warnings, err = s.remove(ctx, r, leaver, replicas); err != nil {
 			return nil, err
@@ -163,7 +164,7 @@ var errNoHandover = errors.New("no other replica has taken over its leadership a
 
 // noteClients remembers the xDS clients of a replica, so that "federator check" can name those that do not reconnect.
 func (s *Service) noteClients(ctx context.Context, leaver catalog.Replica) error {
-	if s.XDS == nil || !s.answers(leaver) {
+	if !s.answers(leaver) {
 		return nil
 	}
 	return xdsclients.Region{Raft: s.Raft, Proposer: s.Proposer, XDS: s.XDS}.Expect(ctx, s.Meta(ctx), leaver.Name, s.Now())
@@ -179,7 +180,7 @@ func (s *Service) findLeaver(name string, replicas []catalog.Replica) (leaver ca
 		}
 		known = append(known, c.Name)
 	}
-	if name == s.Self.Name && s.Removing.Load() {
+	if name == s.Self.Name && s.removing.Load() {
 		return s.Self, true, nil
 	}
 	return leaver, false, apierror.Missing("in region "+s.Self.Region+", replica", name, known)
@@ -211,7 +212,7 @@ func (s *Service) remove(ctx context.Context, r *pb.LeaveRequest, leaver catalog
 		s.Log.Warn("could not record the xDS clients of a leaving replica", "peer", leaver.Name, "error", err)
 	}
 	if leaver.Name == s.Self.Name {
-		s.Removing.Store(true)
+		s.removing.Store(true)
 	}
 	_, err := s.Propose(ctx, &state.RemoveReplica{Name: leaver.Name, DiskID: leaver.DiskID, Reason: reason})
 	// The removal can be committed despite an error, if the leader changed before it answered. Treat that as success, because
@@ -298,11 +299,6 @@ func (s *Service) rekey(ctx context.Context, leaver catalog.Replica, heldCA bool
 
 // revoke asks the authority region to revoke the replica's key in all regions.
 func (s *Service) revoke(ctx context.Context, r catalog.Replica) error {
-	if s.Revoke == nil {
-		return apierror.Unmet("NO_REVOCATION",
-			"this server cannot revoke the key of a single replica; repeat the command without --compromised, "+
-				"which seals the region's secrets again without that replica, and then run federator keyring rotate")
-	}
 	return apierror.Refused(s.Revoke(ctx, r, s.Meta(ctx).Actor, s.Meta(ctx).From))
 }
 

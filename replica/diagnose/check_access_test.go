@@ -60,7 +60,7 @@ func withDryRunCaller(v *View, caller access.Caller) {
 	withAccessPolicy(v, `{"dryRun": true, "allow": [{"callers": ["shop/web"], "paths": ["/api"]}]}`)
 	v.TrustDomain = "acme.example"
 	s.Backends[0].Set.Identities = []string{"shop/guarded"}
-	snapshotOf[*policycheck.Ports](v).Calls = []Call{{Caller: caller.ID(v.TrustDomain), Service: s.Name, Cluster: "west-1"}}
+	snapshotOf[*policycheck.Ports](v).Calls = []policycheck.Call{{Caller: caller.ID(v.TrustDomain), Service: s.Name, Cluster: "west-1"}}
 }
 
 var _ = registerCases(

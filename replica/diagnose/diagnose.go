@@ -28,7 +28,6 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/membership"
-	"github.com/federator/federator/replica/policycheck"
 )
 
 const (
@@ -55,9 +54,6 @@ type Diagnostics struct {
 
 // Source is the state of one source of services on this replica.
 type Source = publisher.SourceStatus
-
-// Call is a workload's recent use of a service. The released operator.Config has it under this name.
-type Call = policycheck.Call
 
 // Sources returns the sources of this replica that have a problem.
 func (d *Diagnostics) Sources() []Source { return d.Publisher.SourceProblems() }

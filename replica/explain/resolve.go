@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -25,7 +26,7 @@ import (
 )
 
 // Resolve explains where the clients in a locality are sent.
-func (s *Explainer) Resolve(r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
+func (s *Explainer) Resolve(_ context.Context, r *pb.ResolveRequest) (*pb.ResolveResponse, error) {
 	service, err := s.Service(r.GetService())
 	if err != nil {
 		return nil, err

@@ -47,7 +47,7 @@ func (s *Server) ListAudit(_ context.Context, r *pb.ListAuditRequest) (*pb.ListA
 			continue
 		}
 		// With Tainted, list only the changes that may have been made with a compromised credential.
-		if !r.GetTainted() || (s.Provenance != nil && s.Provenance.NeedsReview(e)) {
+		if !r.GetTainted() || s.Provenance.NeedsReview(e) {
 			matching = append(matching, e)
 		}
 	}

@@ -35,7 +35,7 @@ func (s *Server) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer
 	}
 	auditCtx, cancel := context.WithTimeout(ctx, backupAuditTimeout)
 	defer cancel()
-	if _, err := s.Store().Note(auditCtx, "backup", "region "+s.Self.Region, "taken on "+s.Self.Name); err != nil {
+	if _, err := s.Store.Note(auditCtx, "backup", "region "+s.Self.Region, "taken on "+s.Self.Name); err != nil {
 		s.Log.Warn("taking a backup without confirmation from the region's leader; it may lack the latest changes", "error", err)
 	}
 	parts := &partWriter{stream: stream, digest: sha256.New(), region: s.regionRecord()}
@@ -72,7 +72,7 @@ func (s *Server) regionRecord() *pb.Region {
 	if record := s.registry()[s.Self.Region]; record != nil {
 		return replication.RegionToPB(record)
 	}
-	about := s.Store().About()
+	about := s.Store.About()
 	return replication.RegionToPB(&catalog.Region{Name: about.Region, Epoch: about.Epoch, Founder: about.Founder, Authority: about.Authority, Since: about.Founded})
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 )
@@ -15,8 +14,6 @@ import (
 // Rotations gives access to key rotation on this replica.
 type Rotations interface {
 	Status() *pb.CAStatusResponse
-	// Fault says why this replica cannot act for the authority region although it should.
-	Fault() error
 	Change(ctx context.Context, change *pb.ChangeCARequest, actor, origin string) (*pb.ChangeCAResponse, error)
 	// CouldOpen reports whether a replica of the region may ever have been able to decrypt the key of one of its CAs.
 	CouldOpen(catalog.Replica) bool
@@ -29,20 +26,6 @@ type Rotations interface {
 	Bundle() [][]byte
 }
 
-// fixedKeys implements [Rotations] for a server without key rotation.
-type fixedKeys struct{ Trust }
-
-func (fixedKeys) Status() *pb.CAStatusResponse           { return &pb.CAStatusResponse{} }
-func (fixedKeys) Fault() error                           { return nil }
-func (fixedKeys) CouldOpen(catalog.Replica) bool         { return false }
-func (fixedKeys) HandOutSVID(string, [][]byte)           {}
-func (f fixedKeys) Bundle() [][]byte                     { return identity.DER(f.Roots()) }
-func (fixedKeys) HandOutOperator(string, [][]byte, bool) {}
-
-func (fixedKeys) Change(context.Context, *pb.ChangeCARequest, string, string) (*pb.ChangeCAResponse, error) {
-	return nil, apierror.Unmet("NO_ROTATION", "this server was configured without key rotation")
-}
-
 // CAStatus returns the keys of all certificate authorities, and what their rotations are waiting for.
 func (s *Server) CAStatus(context.Context, *pb.CAStatusRequest) (*pb.CAStatusResponse, error) {
 	return s.Rotations.Status(), nil
@@ -51,9 +34,9 @@ func (s *Server) CAStatus(context.Context, *pb.CAStatusRequest) (*pb.CAStatusRes
 // ChangeCA forwards a change to the authority region, which decides and audits it. Only the action "keep",
 // which approves something that a compromised credential created, is handled in this region.
 func (s *Server) ChangeCA(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCAResponse, error) {
-	s.Store().AwaitFounding(ctx) // just after the first start, the region may not exist yet
+	s.Store.AwaitFounding(ctx) // just after the first start, the region may not exist yet
 	if r.GetAction() == "keep" {
-		return s.credentials().Keep(ctx, r)
+		return s.Keep(ctx, r)
 	}
 	return s.Rotations.Change(ctx, r, s.callers().Actor(ctx), s.callers().Origin(ctx))
 }

@@ -2,6 +2,8 @@ package operator
 
 import (
 	"context"
+	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/replica/xdsclients"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -21,7 +23,7 @@ func (s *Server) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.CheckRespon
 	e := s.examine(ctx, 0) // an explicit check reuses no handshake
 	out := proto.CloneOf(e.Check)
 	// If the caller has canceled, the checks are incomplete, so do not store them as the health that status shows.
-	if s.Health != nil && ctx.Err() == nil {
+	if ctx.Err() == nil {
 		h := s.Health.Record(e).Federation
 		out.Health, out.HealthReasons = h.Level.String(), h.Texts()
 	}
@@ -30,7 +32,7 @@ func (s *Server) Check(ctx context.Context, _ *pb.CheckRequest) (*pb.CheckRespon
 
 // Examine runs the checks for a [health.Monitor].
 func (s *Server) Examine(ctx context.Context) *health.Examination {
-	if s.Health != nil && !s.Health.IsWatched() {
+	if !s.Health.IsWatched() {
 		return s.examine(ctx, idleHandshakeInterval)
 	}
 	return s.examine(ctx, watchedHandshakeInterval)
@@ -38,21 +40,15 @@ func (s *Server) Examine(ctx context.Context) *health.Examination {
 
 func (s *Server) examine(ctx context.Context, handshakeInterval time.Duration) *health.Examination {
 	began := time.Now()
-	var reports []diagnose.Report
-	if s.Diagnostics != nil {
-		reports = s.Diagnostics.AskRegion(ctx) // what the region's other replicas find
-	}
+	reports := s.Facts.AskRegion(ctx)
 	// ports is the input of the checks of mTLS and access policies. The view keeps the pointer, so it can be filled in below.
 	ports := &policycheck.Ports{}
 	v := s.checkSnapshot(ports)
 	// Test mTLS at the endpoints of the whole region. CheckLocal, which the other replicas run, therefore skips this.
-	verifier, _ := s.Trust.(policycheck.Verifier)
-	ports.Handshakes = s.handshakes.Probe(ctx, v.Facts(), s.DialEndpoint, verifier, handshakeInterval)
+	ports.Handshakes = s.handshakes.Probe(ctx, v.Facts(), s.DialEndpoint, s.Trust, handshakeInterval)
 	if s.Catalog.Conditions().Access != nil { // only access policies need these
 		ports.Replicas = s.xdsClients(ctx)
-		if s.RecentCalls != nil {
-			ports.Calls = s.RecentCalls()
-		}
+		ports.Calls = s.Facts.RecentCalls()
 	}
 	v.Investigate(ctx)
 	e := v.Examine(reports)
@@ -67,29 +63,16 @@ func (s *Server) CheckLocal() *pb.CheckResponse {
 	return s.checkSnapshot(&policycheck.Ports{}).LocalReport()
 }
 
-// Diagnostics supplies the facts that only check needs; see [diagnose.Diagnostics].
-type Diagnostics interface {
-	AskRegion(context.Context) []diagnose.Report
-	Sources() []diagnose.Source
-	ServicesInPanic() []diagnose.Panic
-}
-
 // checkSnapshot returns a view with the facts that are too expensive to collect for status.
 func (s *Server) checkSnapshot(ports *policycheck.Ports) *diagnose.View {
 	v := s.snapshot()
-	v.Features = append(v.Features, s.snapshotForCheck(v)...)
-	v.Features = append(v.Features, ports)
-	if s.ProbeFault != nil {
-		v.ProbeFaultSince, v.ProbeFault = s.ProbeFault()
+	s.Facts.AddForCheck(v)
+	policies := &policycheck.Snapshot{
+		Refusals:        v.Refusals,
+		Policies:        s.Catalog.ClusterPolicies(),
+		TrafficStatuses: s.Ingress.TrafficStatuses(s.Catalog),
+		AccessStatuses:  sidecar.AccessStatuses(s.Catalog, s.Sidecars.Directory(), s.Self.Cluster, s.TrustDomain),
 	}
-	if s.Traffic != nil {
-		v.Traffic = s.Traffic()
-	}
-	if s.Strangers != nil {
-		v.UnregisteredRegions = s.Strangers()
-	}
-	if s.Diagnostics != nil {
-		v.Sources, v.Panics = s.Diagnostics.Sources(), s.Diagnostics.ServicesInPanic()
-	}
+	v.Features = append(v.Features, policies, &xdsclients.ServerSnapshot{XDS: v.XDS}, ports)
 	return v
 }

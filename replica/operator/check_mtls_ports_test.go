@@ -56,6 +56,7 @@ func (f *fixture) mtlsServer(ca *identity.Intermediate, account string, age time
 	chain, err := ca.SignWorkload(request, time.Now())
 	must.OK(f.t, err)
 	f.server.Now = func() time.Time { return time.Now().Add(age) }
+	f.rewire()
 	return tlsServer(f.t, &tls.Config{ClientAuth: tls.RequireAnyClientCert,
 		Certificates: []tls.Certificate{{Certificate: chain, PrivateKey: key}}})
 }

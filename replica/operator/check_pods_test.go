@@ -32,7 +32,7 @@ func TestCheckDoesNotBlameAPIServerForExpiringCA(t *testing.T) {
 		{cause: errors.New("voter b: " + expiring.Error()), want: "federator ca status", unwanted: "API server"},
 		{cause: errors.New("connection refused"), want: "API server", unwanted: "federator ca status"},
 	} {
-		f.server.Signing = func() (time.Time, error) { return time.Now(), tt.cause }
+		f.facts.podSigningError = tt.cause
 		action := f.problems()["pods-unsigned"].GetAction()
 		if !strings.Contains(action, tt.want) || strings.Contains(action, tt.unwanted) {
 			t.Errorf("%v: expected advice with %q and without %q, found %q", tt.cause, tt.want, tt.unwanted, action)

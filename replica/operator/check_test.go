@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/replica/diagnose"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -15,7 +16,7 @@ var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 // The region has only one replica. Because it runs in a StatefulSet, the advice is to scale that, and not to join machines.
 func TestCheckAdvisesScalingSinglePod(t *testing.T) {
 	f := newFixture(t)
-	f.server.Pods = Pods{"federator-system", "federator"}
+	f.facts.pods = diagnose.Pods{Namespace: "federator-system", StatefulSet: "federator"}
 	r, err := f.server.Check(f.localContext(), nil)
 	must.OK(f.t, err)
 	i := slices.IndexFunc(r.GetProblems(), func(p *pb.Problem) bool { return p.GetCode() == "few-replicas" })

@@ -33,7 +33,7 @@ func TestStartDrillStopsOverlappingUserDrills(t *testing.T) {
 		t.Errorf("expected the user's drill to be interrupted and the operator's to be pending, found %v and %v", replaced, operatorDrill)
 	}
 	userDrill.ID = "kube-2"
-	if unsafe := drill.Unsafe(drill.Check(f.server.drills().World(), userDrill)); len(unsafe) != 1 ||
+	if unsafe := drill.Unsafe(drill.Check(f.server.Drills.World(), userDrill)); len(unsafe) != 1 ||
 		!strings.Contains(unsafe[0], operatorDrill.GetId()) {
 		t.Errorf("expected the operator's drill to block a new drill of the user, found %q", unsafe)
 	}

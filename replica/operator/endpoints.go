@@ -19,7 +19,7 @@ import (
 
 // Endpoints lists the endpoints of a service, with their health and where it comes from.
 func (s *Server) Endpoints(ctx context.Context, r *pb.EndpointsRequest) (*pb.EndpointsResponse, error) {
-	service, err := s.explainer().Service(r.GetService())
+	service, err := s.Explainer.Service(r.GetService())
 	if err != nil {
 		return nil, err
 	}
@@ -32,8 +32,10 @@ func (s *Server) Endpoints(ctx context.Context, r *pb.EndpointsRequest) (*pb.End
 		index         int // in backend.Set.Endpoints
 	}
 	var checkErrors map[string]map[string]string
-	if exchange := snapshotOf[*checkerrors.Service](s); exchange != nil {
-		checkErrors = exchange.Of(ctx, service)
+	for _, snapshot := range s.Facts.SnapshotFeatures() {
+		if exchange, ok := snapshot.(*checkerrors.Service); ok {
+			checkErrors = exchange.Of(ctx, service)
+		}
 	}
 	var positions []position
 	var published *regionHealth

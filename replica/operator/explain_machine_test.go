@@ -22,12 +22,12 @@ import (
 func TestExplainCallThroughEgressGateway(t *testing.T) {
 	f, _ := newMeshedFixture(t)
 	// The directory does not run, so it needs no resolver and no logger.
-	f.server.External = external.NewDirectory(f.server.Catalog, "clusterset.local", nil, nil)
+	f.server.Explainer.External = external.NewDirectory(f.server.Catalog, "clusterset.local", nil, nil)
 	f.applyDocuments(shopObject("ExternalService", "files", "{hosts: ['*.files.example'], ports: [{port: 443, protocol: TLS}], via: exit}"))
 	expect := func(want string) {
 		t.Helper()
 		request := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "a.files.example:443"}
-		r, err := f.server.RoutesServer().ExplainCall(f.localContext(), request)
+		r, err := f.server.Explainer.ExplainCall(f.localContext(), request)
 		must.OK(f.t, err)
 		if r.GetTarget() != "shop/files" || !strings.Contains(r.GetExit(), want) {
 			t.Errorf("got %v, want the exit %q", r, want)
@@ -48,6 +48,7 @@ func TestExplainCallThroughEgressGateway(t *testing.T) {
 func TestExplainCallsFromMachine(t *testing.T) {
 	f, _ := newMeshedFixture(t)
 	f.server.Sidecars = nil // there is no Kubernetes
+	f.rewire()
 	sets := []catalog.EndpointSet{endpointSet("west-1", "file", "cart", "10.1.7.1"), endpointSet("west-1", "file", "plain", "10.1.7.2")}
 	sets[0].Endpoints[0].Sidecar = "cart"
 	f.commit(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
@@ -56,7 +57,7 @@ func TestExplainCallsFromMachine(t *testing.T) {
 	f.applyDocuments(shopObject("EgressPolicy", "partners", "{allow: [{networks: [192.0.2.0/24]}]}"))
 	explain := func(from, to, method string) (*routespb.ExplainCallResponse, error) {
 		request := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + from, Destination: to, Method: method}
-		return f.server.RoutesServer().ExplainCall(f.localContext(), request)
+		return f.server.Explainer.ExplainCall(f.localContext(), request)
 	}
 	const cart = "cart.shop.svc.clusterset.local:80"
 	for _, c := range []struct {

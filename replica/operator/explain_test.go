@@ -106,7 +106,7 @@ type policySection struct{ Name, Source string }
 func (f *fixture) explain(r *routespb.ExplainRequest) explanation {
 	f.t.Helper()
 	r.Resolve = &pb.ResolveRequest{Service: "shop/cart"}
-	e, err := f.server.RoutesServer().Explain(f.localContext(), r)
+	e, err := f.server.Explainer.Explain(f.localContext(), r)
 	must.OK(f.t, err)
 	out := explanation{Outcome: e.GetOutcome(), Warnings: strings.Join(e.GetWarnings(), "\n"), UnsplitDNS: e.GetDns().GetUnsplit()}
 	for _, m := range e.GetMatches() {
@@ -272,7 +272,7 @@ func TestExplainRejectsMalformedRequests(t *testing.T) {
 		{Headers: make([]*routespb.Header, 101)}, // too many
 	} {
 		request.Resolve = &pb.ResolveRequest{Service: "shop/checkout"}
-		if _, err := f.server.RoutesServer().Explain(f.localContext(), request); status.Code(err) != codes.InvalidArgument {
+		if _, err := f.server.Explainer.Explain(f.localContext(), request); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%v: expected InvalidArgument, found %v", request, err)
 		}
 	}

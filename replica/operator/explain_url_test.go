@@ -23,6 +23,7 @@ import (
 func (f *fixture) withGateways() *fixture {
 	follower := compile.NewFollower(f.server.Catalog, "west-1")
 	f.server.Ingress = &ingresscheck.Gateways{Follower: follower}
+	f.rewire()
 	watch := follower.Store.Watch()
 	defer watch.Close()
 	follower.Store.Cluster().SetReady()
@@ -60,7 +61,7 @@ type urlBackend struct {
 // explainURL explains a URL that exactly one Gateway serves.
 func (f *fixture) explainURL(url string) urlExplanation {
 	f.t.Helper()
-	r, err := f.server.RoutesServer().ExplainURL(f.localContext(), &routespb.ExplainURLRequest{Url: url})
+	r, err := f.server.Explainer.ExplainURL(f.localContext(), &routespb.ExplainURLRequest{Url: url})
 	if err != nil || len(r.GetGateways()) != 1 {
 		f.t.Fatalf("%s: expected one Gateway, found %v, %v", url, r, err)
 	}
@@ -218,7 +219,7 @@ func TestExplainURL(t *testing.T) {
 		"tcp://shop.example.com":       "expected a URL with a port",
 		"https:///cart":                "expected a URL such as",
 	} {
-		_, err := f.server.RoutesServer().ExplainURL(f.localContext(), &routespb.ExplainURLRequest{Url: url})
+		_, err := f.server.Explainer.ExplainURL(f.localContext(), &routespb.ExplainURLRequest{Url: url})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: expected the error %q, found %v", url, want, err)
 		}

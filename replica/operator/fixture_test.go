@@ -2,6 +2,9 @@ package operator
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/x509"
+	"log/slog"
 	"net"
 	"net/netip"
 	"testing"
@@ -13,11 +16,23 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drillrun"
+	"github.com/federator/federator/federation/ca/issuer"
+	"github.com/federator/federator/federation/ca/provenance"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/gossip"
+	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/peering/membership"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/peering/rpc"
+	"github.com/federator/federator/replica/diagnose"
+	"github.com/federator/federator/replica/explain"
+	"github.com/federator/federator/replica/policycheck"
+	"github.com/federator/federator/signals/health"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/leaks"
 	"github.com/federator/federator/test/support/must"
@@ -34,6 +49,7 @@ type fixture struct {
 	server *Server
 	ca     *identity.Intermediate
 	gossip *fakeGossip
+	facts  *fixedFacts
 	left   int      // the number of calls of Config.Left
 	marked chan int // receives the value of left at each call of MarkLeft
 
@@ -84,23 +100,27 @@ func newFixture(t *testing.T) *fixture {
 	must.OK(f.t, err)
 	_, err = trust.Update(signed)
 	must.OK(f.t, err)
-	cat := catalog.New("us-west", "us-west")
-	f.server = New(Config{
-		Self: self, TrustDomain: domain, Authority: "us-west", Zone: "clusterset.local", DNS: true, Started: time.Now(),
-		Catalog: cat, Raft: f.node, Proposer: f, Gossip: f.gossip, Trust: trust,
+	store := f.newStore(self)
+	f.facts = &fixedFacts{fixture: f}
+	log := slog.New(slog.DiscardHandler)
+	f.server = &Server{Config: Config{
+		Store: store, Zone: "clusterset.local", Log: log, Raft: f.node, Gossip: f.gossip, Trust: trust, XDS: connectedClients{},
+		Rotations: fixedKeys{trust: trust}, Facts: f.facts, Health: health.NewMonitor(store.Catalog, log),
+		Drills: &drillrun.Service{Store: store, Random: rand.Reader}, Explainer: &explain.Explainer{},
 		Links:      func() []replication.LinkStatus { return []replication.LinkStatus{freshLink()} },
-		ReachSince: func(string) time.Time { return time.Time{} }, WaitingFor: func() []string { return nil },
-		CacheError: func() error { return nil },
-		Renewal:    func() identity.RenewerState { return goodRenewal(time.Now()) },
-		Chain:      func() [][]byte { return [][]byte{f.ca.Certificate.Raw, f.ca.Certificate.Raw, f.ca.Root.Raw} },
-		Signer:     func() (*identity.Intermediate, bool) { return f.ca, true }, LockedOut: func(string) error { return nil },
+		ReachSince: func(string) time.Time { return time.Time{} }, Answering: func(string) int { return 0 },
+		Signer: func() (*identity.Intermediate, bool) { return f.ca, true },
+		Revoke: func(context.Context, catalog.Replica, string, string) error {
+			return apierror.Unmet("NO_AUTHORITY", "the authority region does not answer")
+		},
 		Keyring: func(context.Context) (uint64, [][]byte, []string) {
 			return 2, [][]byte{{1}, {2}}, []string{"eu-central"}
 		},
 		RotateKeyring: func(context.Context, []string) error { return nil },
 		BackupHead:    func([]string) ([]byte, error) { return []byte(backupHeadOfTest), nil },
 		RemoveRegion:  f.removeRegion, MarkLeft: func() { f.marked <- f.left }, Left: func() { f.left++ },
-	})
+	}}
+	f.rewire()
 	f.commit(&state.Found{
 		TrustDomain:  domain,
 		Region:       "us-west",
@@ -113,6 +133,71 @@ func newFixture(t *testing.T) *fixture {
 	f.commit(&state.RegisterRegion{Region: "eu-central", Founder: "e", Clusters: []string{"eu-1"}})
 	f.importEurope()
 	return f
+}
+
+func (f *fixture) newStore(self catalog.Replica) *objectapi.Store {
+	c := catalog.New("us-west", "us-west")
+	return &objectapi.Store{
+		Self: self, TrustDomain: domain, Started: time.Now(), Now: time.Now, Catalog: c, Raft: f.node, Proposer: f,
+		Known: &membership.Members{Self: self, TrustDomain: domain, Catalog: c}, Meta: provenance.Callers{Replica: self.Name}.Meta,
+	}
+}
+
+// rewire builds the server again, after a test has changed its configuration.
+func (f *fixture) rewire() {
+	f.server = New(f.server.Config)
+	s := f.server
+	e := s.Explainer
+	*e = explain.Explainer{
+		Self: s.Self, TrustDomain: domain, Zone: s.Zone, Catalog: s.Catalog, Known: s.Known, Now: s.Now, XDSClients: s.xdsClients,
+		Ingress: s.Ingress, External: e.External, VIPs: e.VIPs, Ramp: e.Ramp,
+	}
+	if s.Sidecars != nil {
+		e.Cluster = s.Sidecars.Cluster
+	}
+}
+
+// fixedKeys are keys that are never rotated.
+type fixedKeys struct {
+	Rotations
+	trust *identity.Verifier
+}
+
+func (fixedKeys) Status() *pb.CAStatusResponse           { return &pb.CAStatusResponse{} }
+func (fixedKeys) CouldOpen(catalog.Replica) bool         { return false }
+func (fixedKeys) HandOutSVID(string, [][]byte)           {}
+func (fixedKeys) HandOutOperator(string, [][]byte, bool) {}
+func (k fixedKeys) Bundle() [][]byte                     { return identity.DER(k.trust.Roots()) }
+
+func (fixedKeys) Change(context.Context, *pb.ChangeCARequest, string, string) (*pb.ChangeCAResponse, error) {
+	return nil, apierror.Unmet("NO_ROTATION", "the test has no key rotation")
+}
+
+// fixedFacts are those of a healthy replica on a machine, unless a test sets a field.
+type fixedFacts struct {
+	fixture         *fixture
+	pods            diagnose.Pods
+	podSigningError error
+}
+
+func (*fixedFacts) Renewal() identity.RenewerState              { return goodRenewal(time.Now()) }
+func (*fixedFacts) AddForStatus(*diagnose.View)                 {}
+func (*fixedFacts) AddForCheck(*diagnose.View)                  {}
+func (*fixedFacts) AskRegion(context.Context) []diagnose.Report { return nil }
+func (*fixedFacts) RecentCalls() []policycheck.Call             { return nil }
+func (*fixedFacts) SnapshotFeatures() []feature.Snapshot        { return nil }
+
+func (f *fixedFacts) AddBrief(v *diagnose.View) {
+	v.DNS = true
+	v.Pods = f.pods
+}
+
+func (f *fixedFacts) Certificates() *issuer.Snapshot {
+	ca := f.fixture.ca
+	return &issuer.Snapshot{
+		Renewal: f.Renewal(), CA: &pb.CAStatusResponse{}, Chain: []*x509.Certificate{ca.Certificate, ca.Certificate, ca.Root},
+		PodSigningSince: time.Now(), PodSigningError: f.podSigningError,
+	}
 }
 
 func freshLink() replication.LinkStatus {

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/test/support/must"
@@ -16,11 +15,11 @@ func TestChangeWaitsUntilRegionIsFounded(t *testing.T) {
 	f := &fixture{t: t}
 	self := replicaOf("us-west", "a", "west-1")
 	f.openNode(self)
-	f.server = New(Config{Self: self, Catalog: catalog.New("us-west", "us-west"), Raft: f.node, Proposer: f, Started: time.Now()})
+	f.server = &Server{Config: Config{Store: f.newStore(self)}}
 	changed := make(chan error, 1)
 	go func() {
 		// Any change will do. Note writes an audit entry with an action, a target and a detail.
-		_, err := f.server.Store().Note(f.localContext(), "test", "first", "")
+		_, err := f.server.Store.Note(f.localContext(), "test", "first", "")
 		changed <- err
 	}()
 	select {
@@ -47,15 +46,10 @@ func TestChangeFailsIfRegionStaysUnfounded(t *testing.T) {
 	f := &fixture{t: t}
 	self := replicaOf("us-west", "a", "west-1")
 	f.openNode(self)
-	f.server = New(Config{
-		Self:     self,
-		Catalog:  catalog.New("us-west", "us-west"),
-		Raft:     f.node,
-		Proposer: f,
-		Started:  time.Now().Add(-objectapi.FoundingTime),
-	})
+	f.server = &Server{Config: Config{Store: f.newStore(self)}}
+	f.server.Started = time.Now().Add(-objectapi.FoundingTime)
 	// Any change will do. Note writes an audit entry with an action, a target and a detail.
-	if _, err := f.server.Store().Note(f.localContext(), "test", "first", ""); err == nil ||
+	if _, err := f.server.Store.Note(f.localContext(), "test", "first", ""); err == nil ||
 		!strings.Contains(err.Error(), "not founded yet") {
 		t.Errorf("expected an error that the region is not founded yet, found %v", err)
 	}

@@ -16,7 +16,8 @@ func TestResolveTellsAClientInTheClusterItsClustersetIP(t *testing.T) {
 	f := newFixture(t)
 	f.apply(checkoutDocument)
 	f.server.Self.Region, f.server.Self.Cluster = "eu-central", "eu-1" // whose network is 10.2.0.0/16
-	f.server.VIPs = func(name catalog.ServiceName) []netip.Addr {
+	f.rewire()
+	f.server.Explainer.VIPs = func(name catalog.ServiceName) []netip.Addr {
 		if name.Name != "checkout" {
 			return nil
 		}
@@ -64,7 +65,7 @@ func TestResolveAppliesRampOfDNS(t *testing.T) {
 		t.Fatalf("at first: expected all of the traffic to stay, found %d and %d, %q", home, away, why)
 	}
 	// The zone counts with a tenth of its capacity. Overprovisioning lets it keep somewhat more than a tenth of the traffic.
-	f.server.Ramp = func(catalog.ServiceName) locality.Factors { return locality.Factors{recovering: locality.Unit / 10} }
+	f.server.Explainer.Ramp = func(catalog.ServiceName) locality.Factors { return locality.Factors{recovering: locality.Unit / 10} }
 	if home, away, why := shares(); home == 0 || home > 2_000 || away < 8_000 || !strings.Contains(why, "returning: 10 %") {
 		t.Errorf("at 10 %% of its capacity: expected eu-central to keep some traffic, but at most a fifth, found %d and %d, %q", home,
 			away, why)

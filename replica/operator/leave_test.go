@@ -29,6 +29,7 @@ func TestLeaveCompromisedReportsExposedSecrets(t *testing.T) {
 		return nil
 	}
 	f.server.Config.Keyring = func(context.Context) (uint64, [][]byte, []string) { return 1, gossipKeys, nil }
+	f.rewire()
 	leave := func(name string) string {
 		r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: name, Force: true, Compromised: true})
 		must.OK(f.t, err)
@@ -87,6 +88,7 @@ func TestLeaveMarksReplicaBeforeRaftRemoval(t *testing.T) {
 		f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", name, "west-1")})
 	}
 	f.server.Raft = fixedVoters{f.node, []string{"b", "a", "c"}} // the replica never leaves this configuration
+	f.rewire()
 	ctx, stop := context.WithCancel(f.localContext())
 	defer stop()
 	ended := make(chan error, 1)
@@ -142,6 +144,7 @@ func TestLeaveDelaysMarkWhileVoteIsNeeded(t *testing.T) {
 				})
 			}
 			f.server.Raft = fixedVoters{f.node, test.voters}
+			f.rewire()
 			ctx, stop := context.WithCancel(f.localContext())
 			defer stop()
 			f.server.Proposer = &hookedProposer{f, func() error {
@@ -161,6 +164,7 @@ func TestLeaveRetrySucceedsAfterLostResponse(t *testing.T) {
 	f := newFixture(t)
 	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	f.server.Raft = fixedVoters{f.node, []string{"b"}}
+	f.rewire()
 	lost := fmt.Errorf("the region did not take the command in time: %w", context.DeadlineExceeded)
 	// The first command is committed, but its caller gets a timeout.
 	f.server.Proposer = &hookedProposer{f, func() (err error) {

@@ -16,7 +16,7 @@ import (
 // that they need not be sorted again. The counts of services and endpoints per region and cluster may be zero.
 func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 	evacuations := &evacuation.Snapshot{Scoped: s.Catalog.ScopedEvacuations()}
-	v := s.briefSnapshot(services, &issuer.Snapshot{Renewal: s.Renewal()}, evacuations, &drillrun.Snapshot{Drills: s.Catalog.Drills()})
+	v := s.briefSnapshot(services, &issuer.Snapshot{Renewal: s.Facts.Renewal()}, evacuations, &drillrun.Snapshot{Drills: s.Catalog.Drills()})
 	if len(v.Conditions.Evacuations) > 0 {
 		v.Objects = s.Catalog.Objects()
 	}

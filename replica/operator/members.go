@@ -43,8 +43,8 @@ func (s *Server) observer() *diagnose.Observer {
 func (s *Server) regionReplicas() (replicas []catalog.Replica) {
 	var applied catalog.Version
 	s.Raft.Read(func(st *state.State) { applied = st.Version() })
-	if s.Catalog.Version(s.Self.Region).Compare(applied) <= 0 || s.Store().About().NeedsEpoch {
-		return s.Store().Replicas()
+	if s.Catalog.Version(s.Self.Region).Compare(applied) <= 0 || s.Store.About().NeedsEpoch {
+		return s.Store.Replicas()
 	}
 	s.Catalog.Records(s.Self.Region, catalog.RecordReplica, func(rec *catalog.Record) bool {
 		replicas = append(replicas, *rec.Replica)

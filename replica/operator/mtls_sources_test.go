@@ -20,12 +20,12 @@ import (
 func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T) {
 	f := newFixture(t)
 	f.apply(cartWithIdentities("shop/cart"))
-	_, err := f.server.Store().Propose(f.localContext(), &state.RaiseProtocol{Protocol: raftprotocol.Traffic})
+	_, err := f.server.Store.Propose(f.localContext(), &state.RaiseProtocol{Protocol: raftprotocol.Traffic})
 	must.OK(f.t, err)
 	const objectExists, objectDeleted = false, true
 	fromCluster := func(removed bool) {
 		stored := traffic.FromCluster[access.StoredMTLS]{Spec: access.StoredMTLS{Required: true, Ports: []uint16{80}, Removed: removed}}
-		_, err := f.server.Store().Write(f.localContext(), catalog.ObjectKey{
+		_, err := f.server.Store.Write(f.localContext(), catalog.ObjectKey{
 			Kind: catalog.KindClusterMTLS,
 			Name: "west-1/shop/cart",
 		}, stored)

@@ -40,6 +40,7 @@ func TestListHasThePoliciesOfClusters(t *testing.T) {
 		})
 	}
 	f.server.Catalog = catalog.New("us-west", "us-west")
+	f.rewire()
 	must.OK(f.t, f.server.Catalog.Reset(catalog.Snapshot{
 		Region:  "us-west",
 		Version: catalog.Version{Epoch: 1, Seq: 1},

@@ -15,7 +15,6 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/peering/rpc"
-	"github.com/federator/federator/replica/departure"
 	"github.com/federator/federator/replica/diagnose"
 )
 
@@ -88,32 +87,13 @@ func (s *Server) RotateKeyring(ctx context.Context, r *pb.RotateKeyringRequest) 
 	if len(r.GetWithout()) > 0 {
 		detail = "without " + strings.Join(r.GetWithout(), ", ")
 	}
-	if _, err := s.Store().Note(ctx, "rotate-keyring", "gossip keyring", detail); err != nil {
+	if _, err := s.Store.Note(ctx, "rotate-keyring", "gossip keyring", detail); err != nil {
 		return nil, err
 	}
 	if err := s.Config.RotateKeyring(ctx, r.GetWithout()); err != nil {
 		// The caller needs the error of the rotation, so a failure to audit it is ignored.
-		_, _ = s.Store().Note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error())
+		_, _ = s.Store.Note(ctx, "rotate-keyring", "gossip keyring", "not confirmed, and may have had no effect: "+err.Error())
 		return nil, externalError(err)
 	}
 	return s.KeyringStatus(ctx, nil)
-}
-
-// Leave permanently removes a replica from this region. Unless the request is forced, the region no longer needs the
-// replica when Leave succeeds. For a compromised replica, Leave also replaces every secret that it could read.
-func (s *Server) Leave(ctx context.Context, r *pb.LeaveRequest) (*pb.LeaveResponse, error) {
-	service := &departure.Service{
-		Service:       s.credentials(),
-		XDS:           s.XDS,
-		CouldOpen:     s.Rotations.CouldOpen,
-		ChangeCA:      s.ChangeCA,
-		Revoke:        s.Revoke,
-		Keyring:       s.Keyring,
-		RotateKeyring: s.Config.RotateKeyring,
-		MarkLeft:      s.MarkLeft,
-		Left:          s.Left,
-		Log:           s.Log,
-		Removing:      &s.removing,
-	}
-	return service.Leave(ctx, r)
 }

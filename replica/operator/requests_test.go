@@ -48,7 +48,7 @@ func (f *fixture) getObject(kind, name string) (*kindspb.Object, error) {
 }
 
 func (f *fixture) evacuations() *evacuation.Service {
-	return &evacuation.Service{Store: f.server.Store(), Load: loadreport.NewStore()}
+	return &evacuation.Service{Store: f.server.Store, Load: loadreport.NewStore()}
 }
 
 // wholeRegion asks for the evacuation of all traffic of a region.

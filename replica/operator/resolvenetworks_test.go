@@ -44,6 +44,7 @@ func behindGateways(t *testing.T) *Server {
 	}
 	c.SetGatewayHealth(map[string]catalog.GatewayHealth{"g": {State: catalog.GatewayReady, Reaches: map[string]bool{"eu-central": true}}})
 	f.server.Catalog = c
+	f.rewire()
 	return f.server
 }
 
@@ -98,7 +99,7 @@ func TestResolveShowsHowOtherNetworksAreReached(t *testing.T) {
 	expect(&pb.ResolveRequest{From: "eu-central"}, fromEurope, "assumed to work")
 
 	// The replica now runs in Kubernetes.
-	s.VIPs = func(catalog.ServiceName) []netip.Addr { return nil }
+	s.Explainer.VIPs = func(catalog.ServiceName) []netip.Addr { return nil }
 	expect(&pb.ResolveRequest{}, both, "DNS answers with the clusterset IP")
 
 	// The local gateway no longer reaches eu-central.

@@ -53,7 +53,7 @@ func TestParentPoliciesApplyToDirectCallersOfBackend(t *testing.T) {
 	const remedy = "federator mtls require shop/cart-v2"
 	f := newFixture(t)
 	direct := func(caller string) string {
-		e, err := f.server.RoutesServer().Explain(f.localContext(), &routespb.ExplainRequest{
+		e, err := f.server.Explainer.Explain(f.localContext(), &routespb.ExplainRequest{
 			Resolve: &pb.ResolveRequest{Service: "shop/cart-v2"},
 			Caller:  caller,
 		})
@@ -120,6 +120,7 @@ func TestExpiredFaultIsShownAsExpired(t *testing.T) {
 	}
 	later := f.server.Now().Add(2 * time.Hour)
 	f.server.Now = func() time.Time { return later }
+	f.rewire()
 	f.expectText(f.applyDocuments(fault), "the fault expired at ", "delete the policy and apply it again")
 	list, err := f.objectsService().List(f.localContext(), &kindspb.ListRequest{Kind: "TrafficPolicy"})
 	must.OK(f.t, err)
@@ -143,7 +144,7 @@ func TestExplainIncludesPoliciesOfSharedServers(t *testing.T) {
 	}
 
 	must.OK(f.t, f.requireMTLS(&pb.RequireMTLSRequest{Service: "shop/alias", Force: true}))
-	e, err := f.server.RoutesServer().Explain(f.localContext(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart"}})
+	e, err := f.server.Explainer.Explain(f.localContext(), &routespb.ExplainRequest{Resolve: &pb.ResolveRequest{Service: "shop/cart"}})
 	must.OK(f.t, err)
 	f.expectText(e.GetAccess()[0].GetReason(), "the call is in plaintext (the policies of shop/alias also apply to these servers)")
 }
@@ -156,7 +157,7 @@ func TestExplainIncludesPoliciesOfOtherParents(t *testing.T) {
 	f.commit(&state.PutSets{Cluster: "west-1", Source: "file", Upserts: sets})
 	f.applyDocuments(cartSplit + shopObject("AccessPolicy", "p", "{targetRefs: [{kind: Service, name: cart}], defaultDeny: true}"))
 	call := &routespb.ExplainCallRequest{Pod: routespb.MachinePrefix + "shop/web", Destination: "cart-v2.shop.svc.clusterset.local:80"}
-	r, err := f.server.RoutesServer().ExplainCall(f.localContext(), call)
+	r, err := f.server.Explainer.ExplainCall(f.localContext(), call)
 	must.OK(f.t, err)
 	f.expectText(r.GetAccess()[0].GetDecision(), routespb.Denied)
 }

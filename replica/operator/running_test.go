@@ -67,7 +67,7 @@ func TestLeaveOfLastReplicaRequiresForce(t *testing.T) {
 	_, err = f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "z"})
 	expectRefusal(t, err, codes.NotFound, "NOT_FOUND")
 	_, err = f.server.Leave(f.localContext(), &pb.LeaveRequest{Force: true, Compromised: true})
-	expectRefusal(t, err, codes.FailedPrecondition, "NO_REVOCATION") // the fixture has no Config.Revoke
+	expectRefusal(t, err, codes.FailedPrecondition, "NO_AUTHORITY") // the fixture cannot revoke the key
 	if f.left != 0 {
 		t.Error("the replica left though it was refused")
 	}
@@ -84,9 +84,9 @@ func TestLeaveOfStandby(t *testing.T) {
 	f.commit(&state.AdmitReplica{Replica: replicaOf("us-west", "b", "west-1")})
 	r, err := f.server.Leave(f.localContext(), &pb.LeaveRequest{Name: "b"})
 	must.OK(f.t, err)
-	if f.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(f.server.Store().Replicas()) != 1 {
+	if f.left != 0 || !slices.Equal(r.GetVoters(), []string{"a"}) || len(f.server.Store.Replicas()) != 1 {
 		t.Errorf("expected only replica a to remain, and to keep running, found %v, left %d, replicas %v", r, f.left,
-			f.server.Store().Replicas())
+			f.server.Store.Replicas())
 	}
 }
 

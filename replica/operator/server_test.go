@@ -395,7 +395,7 @@ func TestCreateOperator(t *testing.T) {
 	must.OK(f.t, err)
 	r, err := f.server.CreateOperator(f.localContext(), &pb.CreateOperatorRequest{Name: "ada", Role: "admin", Csr: csr})
 	must.OK(f.t, err)
-	verifier := f.server.Trust.(*identity.Verifier)
+	verifier := f.server.Trust
 	if id, err := verifier.VerifyChain(r.GetChain(), time.Now()); err != nil || id != identity.OperatorID(domain, "ada") {
 		t.Errorf("expected a chain that proves ada, found %v and %v", id, err)
 	}
@@ -422,6 +422,7 @@ func TestCreateOperator(t *testing.T) {
 
 	// A replica that cannot unseal the region's CA cannot sign.
 	f.server.Signer = func() (*identity.Intermediate, bool) { return nil, false }
+	f.rewire()
 	_, err = f.server.CreateOperator(f.localContext(), &pb.CreateOperatorRequest{Name: "ada", Role: "admin", Csr: csr})
 	expectRefusal(t, err, codes.FailedPrecondition, "NOT_VOTER")
 }

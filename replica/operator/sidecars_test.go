@@ -110,6 +110,7 @@ func newMeshedFixture(t *testing.T) (*fixture, *meshedCluster) {
 	f := newFixture(t)
 	c := f.newMeshedCluster(f.server.Self)
 	f.server.Sidecars = c.surveyor
+	f.rewire()
 	return f, c
 }
 
@@ -265,7 +266,7 @@ func TestExplainCallsFromPod(t *testing.T) {
 	await.True(t, time.Minute, "the cluster to learn the policy", func() bool { return cluster.Conditions().MTLS["shop/vault"] != nil })
 
 	explain := func(pod, to, method string) (*routespb.ExplainCallResponse, error) {
-		return f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{
+		return f.server.Explainer.ExplainCall(f.localContext(), &routespb.ExplainCallRequest{
 			Pod:         "shop/" + pod,
 			Destination: to,
 			Method:      method,
@@ -390,7 +391,7 @@ func TestPodOfAGatewayIsNotExplainedAsAPlaintextCaller(t *testing.T) {
 	f, cluster := newMeshedFixture(t)
 	cluster.deploy("cart", 1, withSidecar)
 	f.withGateways().applyDocuments(publicGateway)
-	_, err := f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{
+	_, err := f.server.Explainer.ExplainCall(f.localContext(), &routespb.ExplainCallRequest{
 		Pod:         "shop/public-gateway-0",
 		Destination: "cart:80",
 	})
@@ -407,7 +408,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 	f.commit(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: sets})
 	f.applyDocuments(shopRoute("cart", "[{matches: [{path: {value: /new}}], backendRefs: [{name: cart-v2}]}, {backendRefs: [{name: cart}]}]"))
 	vips := []netip.Addr{netip.MustParseAddr("10.96.0.9")}
-	f.server.VIPs = func(catalog.ServiceName) []netip.Addr { return vips }
+	f.server.Explainer.VIPs = func(catalog.ServiceName) []netip.Addr { return vips }
 	cluster.SetService(localcatalog.Service{
 		Name: shopService("derived"), Imports: "cart", Addresses: vips, Ports: []localcatalog.Port{{Name: "http", Number: 80}},
 	})
@@ -424,7 +425,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 		"/":    {Match: "clusterset", Rule: 2, MTLS: "no"},
 	} {
 		request := &routespb.ExplainCallRequest{Pod: "shop/web-0", Destination: "cart.shop.svc.clusterset.local:80", Path: path}
-		r, err := f.server.RoutesServer().ExplainCall(f.localContext(), request)
+		r, err := f.server.Explainer.ExplainCall(f.localContext(), request)
 		must.OK(f.t, err)
 		matches := r.GetRouting().GetMatches() // all that were tried; the last one matched
 		got := routing{Match: r.GetMatch(), Rule: int(matches[len(matches)-1].GetRule()), MTLS: r.GetMtls()}
@@ -435,6 +436,7 @@ func TestCallToAClustersetIPFollowsTheRoutesOfTheFederation(t *testing.T) {
 
 	// Requiring mTLS for shop/cart warns that it also applies to the route's backend.
 	f.server.Sidecars = nil // the server now knows only the catalog, and not the cluster's pods
+	f.rewire()
 	cart := sets[0]
 	cart.Identities = []string{"shop/cart"}
 	f.commit(&state.PutSets{Cluster: "west-1", Source: "kube", Upserts: []catalog.EndpointSet{cart}})
@@ -474,7 +476,12 @@ type connectedClients struct {
 	clients []*pb.XDSClient
 }
 
+func (connectedClients) Status(*pb.XDSStatusRequest) *pb.XDSServer { return nil }
+
 func (c connectedClients) RegionStatus(context.Context, *pb.XDSStatusRequest) []*pb.XDSServer {
+	if c.clients == nil { // no replica serves xDS
+		return nil
+	}
 	return []*pb.XDSServer{{Clients: c.clients}}
 }
 
@@ -501,7 +508,7 @@ func TestExplainClaimsNoDenialByASidecarThatIsNotConnected(t *testing.T) {
 	} {
 		client := &pb.XDSClient{Role: "sidecar", Node: c.connected, Identity: "spiffe://" + domain + "/ns/shop/sa/any"}
 		f.server.XDS = connectedClients{clients: []*pb.XDSClient{client}}
-		r, err := f.server.RoutesServer().ExplainCall(f.localContext(), &routespb.ExplainCallRequest{Pod: "shop/web-0", Destination: c.to})
+		r, err := f.server.Explainer.ExplainCall(f.localContext(), &routespb.ExplainCallRequest{Pod: "shop/web-0", Destination: c.to})
 		must.OK(f.t, err)
 		if got := r.GetAccess(); len(got) != 1 || got[0].GetDecision() != c.want {
 			t.Errorf("%+v: got %v", c, got)

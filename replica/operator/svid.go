@@ -17,9 +17,6 @@ type Workloads interface {
 
 // IssueJWT signs a token for the workload whose key has signed the request.
 func (s *Server) IssueJWT(ctx context.Context, r *pb.IssueJWTRequest) (*pb.IssueJWTResponse, error) {
-	if s.Workloads == nil {
-		return s.UnimplementedOperatorServer.IssueJWT(ctx, r)
-	}
 	answer, err := s.Workloads.IssueJWT(ctx, r)
 	// The command line reads the gRPC code Unavailable as "no agent answers", so ErrUnavailable becomes NO_JWT instead.
 	if statusErr, ok := enroll.ToStatus(err); ok && !errors.Is(err, enroll.ErrUnavailable) {
@@ -32,9 +29,6 @@ func (s *Server) IssueJWT(ctx context.Context, r *pb.IssueJWTRequest) (*pb.Issue
 
 // GetBundles returns the bundles of this trust domain and of the foreign ones.
 func (s *Server) GetBundles(ctx context.Context, r *pb.GetBundlesRequest) (*pb.GetBundlesResponse, error) {
-	if s.Workloads == nil {
-		return s.UnimplementedOperatorServer.GetBundles(ctx, r)
-	}
 	answer, err := s.Workloads.Bundles(r.GetKnown())
 	return answer, apierror.Refused(err)
 }

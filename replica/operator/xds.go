@@ -20,9 +20,6 @@ type XDS interface {
 
 // ListXDSServers returns the addresses at which the region's replicas serve xDS.
 func (s *Server) ListXDSServers(ctx context.Context, r *pb.ListXDSServersRequest) (*pb.ListXDSServersResponse, error) {
-	if s.XDS == nil {
-		return s.UnimplementedOperatorServer.ListXDSServers(ctx, r)
-	}
 	return &pb.ListXDSServersResponse{
 		TrustDomain: s.TrustDomain, Region: s.Self.Region, Regions: s.Known.Regions(), Servers: s.XDS.RegionStatus(ctx, &pb.XDSStatusRequest{}),
 	}, nil
@@ -30,9 +27,6 @@ func (s *Server) ListXDSServers(ctx context.Context, r *pb.ListXDSServersRequest
 
 // ListXDSClients lists the xDS clients of all replicas of the region. Gaps names the replicas whose clients are not all listed.
 func (s *Server) ListXDSClients(ctx context.Context, r *pb.ListXDSClientsRequest) (_ *pb.ListXDSClientsResponse, err error) {
-	if s.XDS == nil {
-		return s.UnimplementedOperatorServer.ListXDSClients(ctx, r)
-	}
 	servers := s.XDS.RegionStatus(ctx, &pb.XDSStatusRequest{Clients: true})
 	slices.SortFunc(servers, func(a, b *pb.XDSServer) int { return strings.Compare(a.GetReplica(), b.GetReplica()) })
 	out := &pb.ListXDSClientsResponse{}
@@ -54,9 +48,6 @@ func (s *Server) ListXDSClients(ctx context.Context, r *pb.ListXDSClientsRequest
 
 // GetXDSConfig returns the configuration that matching clients receive.
 func (s *Server) GetXDSConfig(ctx context.Context, r *pb.XDSConfigRequest) (*pb.XDSConfigResponse, error) {
-	if s.XDS == nil {
-		return s.UnimplementedOperatorServer.GetXDSConfig(ctx, r)
-	}
 	if r.GetClient() == "" {
 		return nil, apierror.Invalid("expected an ID, identity, node or address that \"federator xds clients\" lists, found none")
 	}

@@ -33,7 +33,7 @@ type Partners struct {
 // Objects returns the handler of the kind TrustDomain.
 func (s Partners) Objects() objectapi.Feature {
 	apply := func(ctx context.Context, store *objectapi.Store, c *objectapi.Change, t bundle.TrustDomain, r *kindspb.ChangeRequest) error {
-		_, err := Partners{store, s.Roots, s.MayCreate}.Put(ctx, &pb.PutTrustDomainRequest{
+		_, err := Partners{store, s.Roots, s.MayCreate}.PutTrustDomain(ctx, &pb.PutTrustDomainRequest{
 			Name:       c.Name,
 			Url:        t.URL,
 			EndpointId: t.EndpointID,
@@ -66,8 +66,8 @@ func (s Partners) foreign() []bundle.Foreign {
 	return bundle.ForeignOf(s.TrustDomain, s.All(), s.Known.Regions())
 }
 
-// Put adds or updates a foreign trust domain. It fetches the bundle first, so that a wrong configuration is reported at once.
-func (s Partners) Put(ctx context.Context, r *pb.PutTrustDomainRequest) (*pb.TrustDomainInfo, error) {
+// PutTrustDomain adds or updates a foreign trust domain. It fetches the bundle first, so that a wrong configuration is reported at once.
+func (s Partners) PutTrustDomain(ctx context.Context, r *pb.PutTrustDomainRequest) (*pb.TrustDomainInfo, error) {
 	if err := s.MayCreate(ctx); err != nil {
 		return nil, err
 	}
@@ -146,8 +146,8 @@ func trustDomainInfo(f bundle.Foreign) *pb.TrustDomainInfo {
 	}
 }
 
-// List lists the foreign trust domains.
-func (s Partners) List(context.Context, *pb.ListTrustDomainsRequest) (*pb.ListTrustDomainsResponse, error) {
+// ListTrustDomains lists the foreign trust domains.
+func (s Partners) ListTrustDomains(context.Context, *pb.ListTrustDomainsRequest) (*pb.ListTrustDomainsResponse, error) {
 	out := &pb.ListTrustDomainsResponse{}
 	for _, f := range s.foreign() {
 		out.TrustDomains = append(out.TrustDomains, trustDomainInfo(f))

@@ -17,10 +17,14 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/federation/ca/provenance"
+	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/kindspb"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/peering/membership"
 	"github.com/federator/federator/replica/operator"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/leaks"
@@ -40,6 +44,11 @@ type agent struct {
 	root   *identity.Root
 }
 
+// noXDS is a region in which no replica serves xDS.
+type noXDS struct{ operator.XDS }
+
+func (noXDS) RegionStatus(context.Context, *pb.XDSStatusRequest) []*pb.XDSServer { return nil }
+
 type raftStream struct{ net.Listener }
 
 func (raftStream) Dial(a raft.ServerAddress, d time.Duration) (net.Conn, error) {
@@ -58,9 +67,14 @@ func newAgent(t *testing.T, registry kinds.Registry) *agent {
 	var err error
 	a.root, err = identity.NewRoot(domain, time.Now())
 	must.OK(t, err)
+	c := catalog.New(self.Region, self.Region)
+	store := &objectapi.Store{
+		Self: self, TrustDomain: domain, Started: time.Now(), Now: time.Now, Catalog: c, Raft: a.node, Proposer: a,
+		Known: &membership.Members{Self: self, TrustDomain: domain, Catalog: c}, Meta: provenance.Callers{Replica: self.Name}.Meta,
+	}
 	a.server = operator.New(operator.Config{
-		Self: self, TrustDomain: domain, Authority: self.Region, Started: time.Now(), Catalog: catalog.New(self.Region, self.Region),
-		Raft: a.node, Proposer: a, Trust: identity.NewVerifier(domain, a.root.Certificate),
+		Store: store, Raft: a.node, Trust: identity.NewVerifier(domain, a.root.Certificate), XDS: noXDS{},
+		Gossip: struct{ operator.Gossip }{}, Rotations: struct{ operator.Rotations }{}, // the Objects API calls neither
 	})
 	_, err = a.Propose(t.Context(), state.Meta{Actor: "test"}, &state.Found{
 		TrustDomain: domain, Region: self.Region, Epoch: 1, Authority: true, Founder: "f", Replica: self, Intermediate: a.root.Certificate.Raw,
