@@ -117,22 +117,6 @@ func (c *Catalog) RefusalsOf(name ServiceName) []Refusal {
 	return slices.Clone(c.refusals.byName[name])
 }
 
-// Refused returns a cluster's exports that the rules reject, each with the names of those
-// rules joined by ", ". A watch reports a service when that changes.
-func (c *Catalog) Refused(cluster string) map[ServiceName]string {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	out := map[ServiceName]string{}
-	for name := range c.refusals.byCluster[cluster] {
-		for _, r := range c.refusals.byName[name] {
-			if r.Cluster == cluster {
-				out[name] = strings.Join(r.Rules, ", ")
-			}
-		}
-	}
-	return out
-}
-
 // Published returns one cluster's part of every service as its region published it, including
 // refused exports, in no order. The replica that runs the cluster's health checks needs all of them.
 func (c *Catalog) Published(region, cluster string) []Backend {

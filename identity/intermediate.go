@@ -105,16 +105,6 @@ func (i *Intermediate) SignOperator(r OperatorRequest, now time.Time) ([][]byte,
 	return i.signLeaf(template, id, r.PublicKey, now)
 }
 
-// SignRequest issues a certificate for the identity in a request, which must be a replica of this region. A ttl of zero
-// means [ReplicaTTL]. The caller must have checked that the key may have that identity: either a token was redeemed for it,
-// or it is the replica's recorded key.
-func (i *Intermediate) SignRequest(r *Request, ttl time.Duration, now time.Time) ([][]byte, error) {
-	if r.ID.Kind != Replica || r.ID.TrustDomain != i.trustDomain || r.ID.Region != i.Region {
-		return nil, fmt.Errorf("request for %s: expected a replica of region %s in %s", r.ID, i.Region, i.trustDomain)
-	}
-	return i.SignReplica(ReplicaRequest{Name: r.ID.Name, PublicKey: r.PublicKey, DNSNames: r.DNSNames, IPs: r.IPs, TTL: ttl}, now)
-}
-
 // Test signs a certificate for a key that is thrown away, and verifies it as a peer would.
 func (i *Intermediate) Test(now time.Time) error {
 	key, err := NewKey()

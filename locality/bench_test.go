@@ -62,15 +62,6 @@ func BenchmarkApportion(b *testing.B) {
 	}
 }
 
-func BenchmarkPick(b *testing.B) {
-	table := NewTable(Resolve(weightedGrid(3, 2, 3)))
-	r := uint32(0)
-	for b.Loop() {
-		r += 0x9e3779b9 // a large odd step, which scatters r over all 32-bit numbers
-		table.Pick(r)
-	}
-}
-
 func BenchmarkRampStepAtRest(b *testing.B) {
 	var ramps Ramps
 	in := grid(3, 2, 3)

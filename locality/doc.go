@@ -88,7 +88,7 @@
 // # Shares
 //
 // Shares are parts per million ([Unit]). They add up to exactly one Unit, or to zero if no endpoint
-// can serve. [NewTable] picks a locality at random by share. [Apportion] picks a few addresses that
+// can serve. [Apportion] picks a few addresses that
 // represent the shares, for shared resolvers. [Ramp] returns traffic gradually to recovered
 // localities. [Explain] describes a resolution in words.
 package locality

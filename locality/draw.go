@@ -2,61 +2,9 @@ package locality
 
 import (
 	"math/bits"
-	"slices"
-	"sort"
 
 	"github.com/federator/federator/catalog"
 )
-
-// Table picks localities of a resolution at random, by their effective weights. The zero Table is empty. Values are
-// immutable and may be shared.
-type Table struct {
-	// Localities lists the localities that get traffic, in the order of the resolution.
-	Localities []catalog.Locality
-	// ends holds the cumulative weights; the last is Unit.
-	ends []uint32
-}
-
-// NewTable builds the table of a resolution. The table does not retain the endpoints of res.
-func NewTable(res Resolution) Table {
-	var t Table
-	var end uint32
-	for i := range res.Priorities {
-		for j := range res.Priorities[i].Localities {
-			l := &res.Priorities[i].Localities[j]
-			if l.Weight == 0 {
-				continue
-			}
-			end += l.Weight
-			t.Localities = append(t.Localities, l.Locality)
-			t.ends = append(t.ends, end)
-		}
-	}
-	return t
-}
-
-// Pick returns the index in t.Localities that the random number r selects, or -1 if the table is empty. If r is uniformly
-// distributed, each locality is selected in proportion to its weight.
-func (t Table) Pick(r uint32) int {
-	if len(t.ends) == 0 {
-		return -1
-	}
-	at := uint32(uint64(r) * uint64(t.ends[len(t.ends)-1]) >> 32) // scales r to [0, total weight)
-	return sort.Search(len(t.ends), func(i int) bool { return at < t.ends[i] })
-}
-
-// Weight returns the effective weight of t.Localities[i], in parts per million.
-func (t Table) Weight(i int) uint32 {
-	if i == 0 {
-		return t.ends[0]
-	}
-	return t.ends[i] - t.ends[i-1]
-}
-
-// Equal reports whether both tables have the same localities and weights.
-func (t Table) Equal(o Table) bool {
-	return slices.Equal(t.Localities, o.Localities) && slices.Equal(t.ends, o.ends)
-}
 
 // MaxApportion limits how many endpoints [Apportion] picks.
 const MaxApportion = 1024

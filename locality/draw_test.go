@@ -1,7 +1,6 @@
 package locality
 
 import (
-	"fmt"
 	"math"
 	"testing"
 
@@ -10,44 +9,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 )
-
-// The client's zone us-west/a is half healthy. With the overprovisioning of 140 % it keeps 70 % of the traffic, and zone b gets 30 %.
-// The table lists only these two, and picks them in that proportion. Each letter is an endpoint: h healthy, u unhealthy.
-func TestTablePicksByWeight(t *testing.T) {
-	table := NewTable(Resolve(world("eu-central/a hh", "us-west/a hu /b hu")))
-	if got := fmt.Sprint(table.Localities); got != "[us-west/a us-west/b]" {
-		t.Fatalf("got the localities %s, want both zones of us-west", got)
-	}
-	const draws = 1 << 16
-	count := make([]float64, len(table.Localities))
-	for i := range uint32(draws) {
-		count[table.Pick(i<<16)]++ // evenly spaced over all 32-bit numbers
-	}
-	for i := range count {
-		if got, want := count[i]/draws, float64(table.Weight(i))/Unit; math.Abs(got-want) > 1e-4 {
-			t.Errorf("%s is drawn %f of the times, want %f", table.Localities[i], got, want)
-		}
-	}
-	if got := table.Pick(math.MaxUint32); got != 1 {
-		t.Errorf("the largest number draws %d, want the last", got)
-	}
-}
-
-// Pick returns the index of a locality, or -1 for a service without any cluster.
-func TestTableWithoutLocalitiesPicksNothing(t *testing.T) {
-	const anyRandomNumber = 7
-	if got := NewTable(Resolve(world())).Pick(anyRandomNumber); got != -1 {
-		t.Errorf("got %d, want -1", got)
-	}
-}
-
-// Each h is a healthy endpoint.
-func TestTableEqual(t *testing.T) {
-	one := NewTable(Resolve(world("us-west/a hh")))
-	if !one.Equal(NewTable(Resolve(world("us-west/a h")))) || one.Equal(NewTable(Resolve(world("us-west/b h")))) {
-		t.Error("tables must be equal if they have the same localities and weights, whatever the endpoints")
-	}
-}
 
 // Apportion picks at most n endpoints, from each locality in proportion to its share. want counts the picks by locality.
 // Each letter is an endpoint: h healthy, u unhealthy, x draining.

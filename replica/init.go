@@ -236,12 +236,6 @@ func (p *Place) validate() error {
 	return errors.Join(errs...)
 }
 
-// Card is the identity of a replica, as stored in replica.json in its data directory.
-type Card = datadir.ReplicaInfo
-
-// ErrNotFounded means that a data directory holds no replica yet.
-var ErrNotFounded = datadir.ErrNotFounded
-
 // HasReplica reports whether a data directory holds a replica, including one that has left its region.
 func HasReplica(dir string) bool { return datadir.HasReplica(dir) }
 

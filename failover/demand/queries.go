@@ -160,8 +160,14 @@ func (q *queries) predict(s *catalog.Service) (correction float64, servesOwnClie
 			correction -= l.Requests
 		}
 	}
-	isLocal := func(l catalog.Locality) bool { return l.Region == q.Region }
-	return correction, slices.ContainsFunc(locality.NewTable(locality.Resolve(in)).Localities, isLocal)
+	for _, priority := range locality.Resolve(in).Priorities {
+		for _, l := range priority.Localities {
+			if l.Weight > 0 && l.Locality.Region == q.Region {
+				return correction, true
+			}
+		}
+	}
+	return correction, false
 }
 
 // addTo adds the estimates to what the leader publishes. A query that has not been asked yet has no entry.

@@ -131,7 +131,7 @@ func testPacketLoss(_ *testing.T, w *world) {
 func testKeyRotation(t *testing.T, w *world) {
 	next := []byte("another key of thirty-two bytes.")
 	for _, n := range w.all() {
-		if _, err := n.Keyring().Install(next); err != nil {
+		if err := n.cfg.Keyring.Replace(testKey, next); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -143,18 +143,18 @@ func testKeyRotation(t *testing.T, w *world) {
 		w.awaitEverywhere(name)
 	}
 	for _, n := range w.all() {
-		if err := n.Keyring().Use(KeyID(next)); err != nil {
+		if err := n.cfg.Keyring.Replace(next, testKey); err != nil {
 			t.Fatal(err)
 		}
 		step(n)
 	}
 	for _, n := range w.all() {
-		if err := n.Keyring().Remove(KeyID(testKey)); err != nil {
+		if err := n.cfg.Keyring.Replace(next); err != nil {
 			t.Fatal(err)
 		}
 		step(n)
 	}
-	if got := w.get("us", 0).Keyring().List(); !slices.Equal(got, []string{KeyID(next)}) {
+	if got := w.get("us", 0).cfg.Keyring.List(); !slices.Equal(got, []string{KeyID(next)}) {
 		t.Errorf("keyring is %v", got)
 	}
 }

@@ -113,9 +113,6 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Keyring returns the keyring, which may be changed while gossip goes on.
-func (g *Gossip) Keyring() *Keyring { return g.cfg.Keyring }
-
 // memberlistConfig tunes memberlist for a WAN. It spreads messages quickly, and is slow to
 // declare a node dead, because its failure detection is not used.
 func (g *Gossip) memberlistConfig() *memberlist.Config {

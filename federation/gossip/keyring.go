@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 )
 
@@ -22,10 +21,7 @@ const sealVersion = 1
 // sealOverhead is what sealing adds to a message: version, nonce and tag.
 const sealOverhead = 1 + 12 + 16
 
-// Errors that callers of a Keyring branch on.
 var (
-	ErrUnknownKey    = errors.New("no such key in the gossip keyring")
-	ErrPrimaryKey    = errors.New("the key is the primary key")
 	errUndecodable   = errors.New("undecodable")
 	errNoMatchingKey = errors.New("no installed gossip key decrypts the packet")
 )
@@ -37,8 +33,7 @@ var (
 // A random nonce of 96 bits bounds a key to about 2^32 packets: a federation of 30 replicas should rotate at least every two
 // weeks.
 type Keyring struct {
-	change sync.Mutex
-	keys   atomic.Pointer[[]ringKey] // primary first
+	keys atomic.Pointer[[]ringKey] // primary first
 }
 
 type ringKey struct {
@@ -76,50 +71,8 @@ func (k *Keyring) Replace(primary []byte, others ...[]byte) error {
 	if len(keys) > maxKeys {
 		return fmt.Errorf("gossip keyring: expected at most %d keys, found %d; remove old keys first", maxKeys, len(keys))
 	}
-	k.change.Lock()
-	defer k.change.Unlock()
 	k.keys.Store(&keys)
 	return nil
-}
-
-// Install adds a key, so that packets encrypted with it can be decrypted, and returns its id. Installing a key twice changes
-// nothing.
-func (k *Keyring) Install(secret []byte) (id string, err error) {
-	key, err := newRingKey(secret)
-	if err != nil {
-		return "", err
-	}
-	k.change.Lock()
-	defer k.change.Unlock()
-	keys := *k.keys.Load()
-	if slices.ContainsFunc(keys, key.same) {
-		return key.id, nil
-	}
-	if len(keys) >= maxKeys {
-		return "", fmt.Errorf("gossip keyring: the limit of %d keys is reached; remove an old key first", maxKeys)
-	}
-	keys = append(slices.Clone(keys), key)
-	k.keys.Store(&keys)
-	return key.id, nil
-}
-
-// Use makes an installed key the primary. The error wraps [ErrUnknownKey].
-func (k *Keyring) Use(id string) error {
-	return k.edit(id, func(keys []ringKey, i int) ([]ringKey, error) {
-		key := keys[i]
-		return slices.Insert(slices.Delete(keys, i, i+1), 0, key), nil
-	})
-}
-
-// Remove takes a key off the ring. The error wraps [ErrUnknownKey], or
-// [ErrPrimaryKey] for the key in use.
-func (k *Keyring) Remove(id string) error {
-	return k.edit(id, func(keys []ringKey, i int) ([]ringKey, error) {
-		if i == 0 {
-			return nil, fmt.Errorf("remove gossip key %s: %w; use another one first", id, ErrPrimaryKey)
-		}
-		return slices.Delete(keys, i, i+1), nil
-	})
 }
 
 // List returns the ids of the installed keys, the primary first.
@@ -129,22 +82,6 @@ func (k *Keyring) List() []string {
 		ids = append(ids, key.id)
 	}
 	return ids
-}
-
-func (k *Keyring) edit(id string, change func([]ringKey, int) ([]ringKey, error)) error {
-	k.change.Lock()
-	defer k.change.Unlock()
-	keys := slices.Clone(*k.keys.Load())
-	i := slices.IndexFunc(keys, func(r ringKey) bool { return r.id == id })
-	if i < 0 {
-		return fmt.Errorf("gossip key %s: %w; install it first", id, ErrUnknownKey)
-	}
-	keys, err := change(keys, i)
-	if err != nil {
-		return err
-	}
-	k.keys.Store(&keys)
-	return nil
 }
 
 // seal appends the sealed form of plain to dst.

@@ -1,9 +1,12 @@
 package gossip
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/federator/federator/test/support/must"
 )
 
 // A packet that was encrypted before a rotation can be decrypted until the old key is removed. The primary key cannot be
@@ -16,30 +19,16 @@ func TestKeyringRotates(t *testing.T) {
 	}
 	trustDomain := []byte("td")
 	sealed := ring.seal(nil, []byte("hello"), trustDomain)
-	id, err := ring.Install(next)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := ring.Remove(KeyID(old)); !errors.Is(err, ErrPrimaryKey) {
-		t.Errorf("removing the primary key: got %v, want ErrPrimaryKey", err)
-	}
-	if err := ring.Use(id); err != nil {
-		t.Fatal(err)
-	}
-	if got := ring.List(); !slices.Equal(got, []string{id, KeyID(old)}) {
+	must.OK(t, ring.Replace(next, old))
+	if got := ring.List(); !slices.Equal(got, []string{KeyID(next), KeyID(old)}) {
 		t.Errorf("got the keys %v, want the new key and then the old one", got)
 	}
 	if plain, err := ring.open(sealed, trustDomain); err != nil || string(plain) != "hello" {
 		t.Errorf("a packet of the old key: got %q, %v, want hello", plain, err)
 	}
-	if err := ring.Remove(KeyID(old)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, ring.Replace(next))
 	if _, err := ring.open(sealed, trustDomain); !errors.Is(err, errNoMatchingKey) {
 		t.Errorf("a packet of a removed key: got %v, want errNoMatchingKey", err)
-	}
-	if err := ring.Use("nonsense"); !errors.Is(err, ErrUnknownKey) {
-		t.Errorf("an unknown key: got %v, want ErrUnknownKey", err)
 	}
 }
 
@@ -47,16 +36,14 @@ func TestKeyringRefusesBadAndTooManyKeys(t *testing.T) {
 	if _, err := NewKeyring([]byte("short")); err == nil {
 		t.Error("a short key is accepted")
 	}
-	ring, _ := NewKeyring(make([]byte, 32))
-	for i := range byte(20) {
-		key := make([]byte, 32)
-		key[0] = i
-		if _, err := ring.Install(key); err != nil {
-			if i < maxKeys {
-				t.Errorf("key %d: got %v, want room for %d keys", i, err, maxKeys)
-			}
-			return
-		}
+	var keys [][]byte
+	for i := range byte(maxKeys + 1) {
+		keys = append(keys, bytes.Repeat([]byte{i}, 32))
 	}
-	t.Errorf("20 keys were installed, want a limit of %d", maxKeys)
+	if _, err := NewKeyring(keys[0], keys[1:maxKeys]...); err != nil {
+		t.Errorf("got %v, want room for %d keys", err, maxKeys)
+	}
+	if _, err := NewKeyring(keys[0], keys[1:]...); err == nil {
+		t.Errorf("%d keys were installed, want a limit of %d", len(keys), maxKeys)
+	}
 }

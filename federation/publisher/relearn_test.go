@@ -33,7 +33,7 @@ func TestFirstFoldWaitsForTheProbes(t *testing.T) {
 				e0 := probe.Target{Key: probe.Key{Set: p.key(firstService), Endpoint: "e0"}}
 				e0.Check.Interval = c.checkInterval
 				e0.Check.UnhealthyThreshold = 3
-				p.prober.Replace([]probe.Target{e0}, func(probe.Key) catalog.Health { return catalog.Healthy })
+				p.prober.Update(nil, []probe.Target{e0}, func(probe.Key) catalog.Health { return catalog.Healthy })
 				go func() { _ = p.prober.Run(t.Context()) }()
 				p.emit(healthChange("e1", catalog.Unhealthy))
 

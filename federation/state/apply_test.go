@@ -78,17 +78,6 @@ func TestDedupeIsBounded(t *testing.T) {
 	}
 }
 
-// A Raft ID is NAME.DISKID. The fixture has registered only replica "a" with the disk "da".
-func TestAdmitsOnlyRegisteredServers(t *testing.T) {
-	if !NewState().Admits("leader.disk") {
-		t.Fatal("a replica without state must admit any server, or its leader could not reach it")
-	}
-	s := newProtocol1Fixture(t).state
-	if !s.Admits("a.da") || s.Admits("a.other") || s.Admits("b.db") {
-		t.Fatal("want only the registered replica a with its disk da to be admitted")
-	}
-}
-
 // A replica's name belongs to its public key until the replica is removed. The removal also ends its lease.
 func TestReplicaNames(t *testing.T) {
 	f := newProtocol1Fixture(t)

@@ -134,13 +134,6 @@ func (s *State) clone() *State {
 // About returns the region's description.
 func (s *State) About() About { return s.about }
 
-// Admits reports whether a Raft server may connect: it must be registered, unless this replica has no state yet. The fed-raft
-// listener checks that, because Raft itself would follow a server that was removed or was dropped by a recovery.
-func (s *State) Admits(raftID string) bool {
-	r := s.Replica(catalog.ReplicaName(raftID))
-	return s.about.Epoch == 0 || (r != nil && r.RaftID() == raftID)
-}
-
 // Version returns the version of what the region exports.
 func (s *State) Version() catalog.Version {
 	return catalog.Version{Epoch: s.about.Epoch, Seq: s.seq}
@@ -216,11 +209,6 @@ func (s *State) Region(name string) *catalog.Region {
 // Regions returns the registry, removed regions included, ordered by name.
 func (s *State) Regions() []*catalog.Region {
 	return collect(s, catalog.RecordRegion, func(r catalog.Record) *catalog.Region { return r.Region })
-}
-
-// RegionRemoved reports whether that epoch of the region was removed.
-func (s *State) RegionRemoved(name string, epoch uint64) bool {
-	return slices.Contains(s.registry[name].Removed, epoch)
 }
 
 // Trust returns the trust list and its generation (0 when there is none).

@@ -2,9 +2,6 @@ package attest
 
 import "github.com/federator/federator/kube/podtoken"
 
-// MaxToken is the maximum size of a token in bytes. Kubernetes tokens have about 1,200.
-const MaxToken = podtoken.MaxToken
-
 // Claims are the unverified claims of a token. A pod uses them to decide whether its own token
 // is safe to send.
 type Claims = podtoken.Claims

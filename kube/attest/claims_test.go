@@ -2,6 +2,7 @@ package attest
 
 import (
 	"encoding/base64"
+	"github.com/federator/federator/kube/podtoken"
 	"strings"
 	"testing"
 	"time"
@@ -77,7 +78,7 @@ func TestReadDoesNotQuoteMalformedToken(t *testing.T) {
 		"not base64": "a.hunter2!.c", "not JSON": "a." + base64.RawURLEncoding.EncodeToString([]byte("hunter2")) + ".c",
 		"a wrong type": unsignedToken(`{"exp":"hunter2"}`), "an expiry out of range": unsignedToken(`{"exp":1e300}`),
 		"no signature": strings.TrimSuffix(unsignedToken(validClaims), "c2lnbmF0dXJl"),
-		"too long":     strings.Repeat("hunter2", MaxToken),
+		"too long":     strings.Repeat("hunter2", podtoken.MaxToken),
 	} {
 		_, err := Read(text)
 		if err == nil || strings.Contains(err.Error(), "hunter2") {
@@ -96,7 +97,7 @@ func FuzzRead(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if len(token) > MaxToken || c.Expires.Year() > 9999 {
+		if len(token) > podtoken.MaxToken || c.Expires.Year() > 9999 {
 			t.Fatalf("accepted %d bytes, %s", len(token), c.Expires)
 		}
 		_ = c.Check(audience, beforeExpiry)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"github.com/federator/federator/kube/podtoken"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -78,7 +79,7 @@ func TestReviewAlwaysRequestsOurAudience(t *testing.T) {
 
 func TestReviewSkipsMalformedTokens(t *testing.T) {
 	r := newReviewer(t, func(http.ResponseWriter, *authentication.TokenReview) { t.Error("the API server was asked") })
-	for _, token := range []string{"", "x", strings.Repeat("a", MaxToken+1), "a.b.c.d"} {
+	for _, token := range []string{"", "x", strings.Repeat("a", podtoken.MaxToken+1), "a.b.c.d"} {
 		if _, err := r.Review(t.Context(), token); !errors.Is(err, ErrRefused) {
 			t.Errorf("%.10q: expected ErrRefused, found %v", token, err)
 		}

@@ -172,9 +172,6 @@ func indexSlice(object any) ([]string, error) {
 	return []string{name.String()}, nil
 }
 
-// Exports returns the verdicts on all ServiceExports, sorted by service. It is complete after the first update.
-func (s *Source) Exports() []Verdict { return s.verdicts.list() }
-
 // Verdict returns the verdict on a service's ServiceExport, or false if there is none.
 func (s *Source) Verdict(name catalog.ServiceName) (Verdict, bool) { return s.verdicts.get(name) }
 

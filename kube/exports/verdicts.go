@@ -1,8 +1,6 @@
 package exports
 
 import (
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/federator/federator/catalog"
@@ -57,12 +55,6 @@ func (v *verdicts) takeUpdated() map[catalog.ServiceName]struct{} {
 	names := v.updated
 	v.updated = map[catalog.ServiceName]struct{}{}
 	return names
-}
-
-func (v *verdicts) list() []Verdict {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return slices.SortedFunc(maps.Values(v.all), func(a, b Verdict) int { return a.Service.Compare(b.Service) })
 }
 
 func (v *verdicts) next() <-chan struct{} {

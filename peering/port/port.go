@@ -93,8 +93,6 @@ type Port struct {
 	reserve    *reserve // extra handshake slots for addresses from which a replica or an operator has authenticated
 	backlog    *backlog // connections that wait for a handshake slot
 
-	open openConnections
-
 	enrollRate   *throttle.Table // how often an address may connect to [Enroll]
 	workloadRate *throttle.Table // how often an address may connect at all; nil unless [Options.Workloads] is set
 
@@ -341,9 +339,7 @@ func (p *Port) admit(t *tls.Conn, release func()) (*Conn, error) {
 		release = func() { p.machines.release(from) }
 	}
 	p.metrics.open.WithLabelValues(protocol).Inc()
-	untrack := p.open.track(t.NetConn())
 	done := func() {
-		untrack()
 		p.metrics.open.WithLabelValues(protocol).Dec()
 		if protocol == Enroll {
 			p.enrolling.release(from)

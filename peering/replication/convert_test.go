@@ -204,20 +204,6 @@ func overWire[M proto.Message](t interface{ Fatal(...any) }, m M) M {
 	return out
 }
 
-func TestHealthDeltaRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		want := catalog.HealthDelta{Cluster: genLabel().Draw(t, "cluster")}
-		for range rapid.IntRange(1, 5).Draw(t, "n") {
-			want.Changes = append(want.Changes, catalog.HealthChange{Service: genKey().Draw(t, "key").Service, Endpoint: "e 1",
-				Health: genHealth().Draw(t, "h"), Version: catalog.HealthVersion{Epoch: 1, Term: 256, Seq: rapid.Uint64().Draw(t, "seq")}})
-		}
-		got, err := HealthDeltaFromPB(overWire(t, HealthDeltaToPB(want)))
-		if err != nil || !reflect.DeepEqual(got, want) {
-			t.Fatalf("got %+v, %v; want %+v", got, err, want)
-		}
-	})
-}
-
 // Each case makes one field of a record invalid. RecordFromPB must return a FieldError with the path of that field.
 // The limits are 10 for a threshold, 86400 s for affinity, 2 KiB for an annotation, 32 for a slot, and 1 to 5 for health.
 func TestFieldErrorNamesItsField(t *testing.T) {

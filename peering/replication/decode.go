@@ -123,28 +123,6 @@ func healthVersionFromPB(p *pb.HealthVersion) catalog.HealthVersion {
 	return catalog.HealthVersion{Epoch: p.GetEpoch(), Term: p.GetTerm(), Seq: p.GetSeq()}
 }
 
-// HealthDeltaFromPB validates and converts a received health delta.
-func HealthDeltaFromPB(p *pb.HealthDelta) (catalog.HealthDelta, error) {
-	var f fields
-	d := catalog.HealthDelta{Cluster: f.cluster("cluster", p.GetCluster())}
-	if f.count("changes", len(p.GetChanges()), maxHealthChanges) {
-		for i, c := range p.GetChanges() {
-			var changeFields fields
-			d.Changes = append(d.Changes, catalog.HealthChange{
-				Service:  changeFields.service(c.GetService()),
-				Endpoint: changeFields.required("endpoint", c.GetEndpoint(), maxName),
-				Health:   changeFields.health("health", c.GetHealth()),
-				Version:  healthVersionFromPB(c.GetVersion()),
-			})
-			f.item("changes", i, changeFields)
-		}
-	}
-	if f.err != nil {
-		return catalog.HealthDelta{}, within("health_delta", f.err)
-	}
-	return d, nil
-}
-
 func (f *fields) health(field string, h pb.Health) catalog.Health {
 	if h < pb.Health_HEALTH_UNKNOWN || h > pb.Health_HEALTH_DRAINING {
 		f.failf(field, "%d: expected %d to %d", h, pb.Health_HEALTH_UNKNOWN, pb.Health_HEALTH_DRAINING)

@@ -31,32 +31,6 @@ func RecordToPB(r *catalog.Record) *pb.Record {
 	return &pb.Record{}
 }
 
-// DeltaToPB converts a delta.
-func DeltaToPB(d catalog.Delta) *pb.Delta {
-	out := &pb.Delta{Region: d.Region, Version: VersionToPB(d.Version)}
-	for i := range d.Upserts {
-		out.Upserts = append(out.Upserts, RecordToPB(&d.Upserts[i]))
-	}
-	for _, k := range d.Deletes {
-		out.Deletes = append(out.Deletes, string(k))
-	}
-	return out
-}
-
-// HealthDeltaToPB converts a health delta.
-func HealthDeltaToPB(d catalog.HealthDelta) *pb.HealthDelta {
-	out := &pb.HealthDelta{Cluster: d.Cluster}
-	for _, c := range d.Changes {
-		out.Changes = append(out.Changes, &pb.HealthChange{
-			Service:  serviceToPB(c.Service),
-			Endpoint: c.Endpoint,
-			Health:   healthStateToPB(c.Health),
-			Version:  healthVersionToPB(c.Version),
-		})
-	}
-	return out
-}
-
 // VersionToPB converts a version; the zero version is nil.
 func VersionToPB(v catalog.Version) *pb.Version {
 	if v == (catalog.Version{}) {

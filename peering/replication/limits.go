@@ -11,12 +11,11 @@ const (
 	maxSnapshotBytes = 1 << 30   // all records of one snapshot, encoded
 	maxRecords       = 1 << 20   // records of one region
 
-	maxEndpoints     = 10_000 // per set
-	maxPorts         = 256    // per set, and per endpoint
-	maxPrefixes      = 4096   // per cluster
-	maxClusters      = 1024   // per region
-	maxAcks          = 1024   // per tombstone
-	maxHealthChanges = 500    // per health delta; gossip requests a resync for more
+	maxEndpoints = 10_000 // per set
+	maxPorts     = 256    // per set, and per endpoint
+	maxPrefixes  = 4096   // per cluster
+	maxClusters  = 1024   // per region
+	maxAcks      = 1024   // per tombstone
 
 	maxName      = 253 // names, hosts, ids
 	maxKey       = 512 // record keys

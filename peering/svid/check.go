@@ -12,23 +12,17 @@ import (
 	"github.com/federator/federator/internal/host/files"
 )
 
-// slowReload is how long after new files the workload's reload ([Keeper.Reload]) may still be pending before [Check] fails.
+// slowReload is how long after new files the workload's reload ([Keeper.Reload]) may still be pending before [CheckOptions.Check] fails.
 const slowReload = time.Minute
 
-// CheckOptions adjust [Check].
+// CheckOptions adjust [CheckOptions.Check].
 type CheckOptions struct {
 	// MinRemaining is the validity that the certificate must have left. Nil means a third of its
 	// lifetime. Renewal begins at a half, so a short outage of the replicas does not fail the check.
 	MinRemaining *time.Duration
 }
 
-// Check returns the certificate in dir, or an error if a workload cannot use it or if its renewal
-// is overdue.
-func Check(dir string, now time.Time) (*x509.Certificate, error) {
-	return CheckOptions{}.Check(dir, now)
-}
-
-// Check is like the function [Check], with these options.
+// Check returns the certificate in dir, or an error if a workload cannot use it or if its renewal is overdue.
 func (o CheckOptions) Check(dir string, now time.Time) (*x509.Certificate, error) {
 	pair, versionDir, err := load(dir)
 	if err != nil {

@@ -15,7 +15,7 @@
 //	DIR/..data     -> ..svid-123
 //
 // A [Format] adds files for the JVM, or sets the owner of the key. The Keeper can notify
-// the workload of new files. [Check] reports when that notification or a renewal fails.
+// the workload of new files. [CheckOptions.Check] reports when that notification or a renewal fails.
 //
 // Package enroll implements the requests to the replicas.
 package svid

@@ -148,7 +148,7 @@ func writeVersion(dir string, contents []file, owner *Owner) (_ string, err erro
 		return version, err
 	}
 	// Unchanged files are hard-linked first, so that writing the others syncs the directory for them too. That also keeps the
-	// modification time of a pending reload's marker file, which [Check] reads.
+	// modification time of a pending reload's marker file, which [CheckOptions.Check] reads.
 	contents = slices.DeleteFunc(contents, func(f file) bool {
 		old := filepath.Join(dir, currentLink, f.name)
 		unchanged := f.mode == publicMode && files.Matches(old, f.content, f.mode)

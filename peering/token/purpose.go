@@ -85,18 +85,6 @@ func ParsePurpose(s string) (JoinPurpose, bool) {
 	return p, p.Validate() == nil
 }
 
-// Allows returns an error unless a replica of the region and cluster may join with the token. The error names the
-// restriction.
-func (p JoinPurpose) Allows(region, cluster string) error {
-	if p.Region != "" && p.Region != region {
-		return fmt.Errorf("the token is valid only for region %s, not for %s; create another with federator token create --region %s", p.Region, region, region)
-	}
-	if p.Cluster != "" && p.Cluster != cluster {
-		return fmt.Errorf("the token is valid only for cluster %s, not for %s; create another with federator token create --cluster %s", p.Cluster, cluster, cluster)
-	}
-	return nil
-}
-
 // Redeemer identifies the replica that used a token to join another region. The token's own
 // region has no other record of that replica.
 type Redeemer struct {

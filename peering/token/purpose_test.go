@@ -41,16 +41,3 @@ func FuzzParsePurpose(f *testing.F) {
 		}
 	})
 }
-
-func TestPurposeAllows(t *testing.T) {
-	p := JoinPurpose{Region: "eu", Cluster: "eu-1"}
-	if err := p.Allows("eu", "eu-1"); err != nil {
-		t.Error(err)
-	}
-	if p.Allows("us", "eu-1") == nil || p.Allows("eu", "eu-2") == nil {
-		t.Error("expected another region and another cluster to be refused")
-	}
-	if err := (JoinPurpose{}).Allows("us", "x"); err != nil {
-		t.Errorf("expected an unrestricted token to allow any replica, found %v", err)
-	}
-}

@@ -126,9 +126,6 @@ func ValidID(id string) bool {
 	return err == nil && len(b) == idLength/2 && hex.EncodeToString(b) == id
 }
 
-// Expired reports whether the token has expired at now.
-func (t *Token) Expired(now time.Time) bool { return !now.Before(t.Expires) }
-
 // String describes the token without its secret.
 func (t Token) String() string {
 	return fmt.Sprintf("token %s of %s in region %s (secret redacted)", t.ID, t.TrustDomain, t.Region)

@@ -71,7 +71,7 @@ type result struct {
 	local   bool // err says nothing about the endpoint
 }
 
-// New returns a Prober without targets; see [Prober.Replace].
+// New returns a Prober without targets; see [Prober.Update].
 func New(opt Options) *Prober {
 	opt.Concurrency = cmp.Or(opt.Concurrency, 256)
 	return &Prober{
@@ -84,41 +84,10 @@ func New(opt Options) *Prober {
 	}
 }
 
-// Replace sets the targets. It may be called before or during Run. An unchanged target keeps its
-// state and schedule. A new or changed one starts with its last published health, as returned by
-// known, so that a change of the health owner changes no health. If known is nil, it starts as
-// [catalog.Unknown].
-func (p *Prober) Replace(targets []Target, known func(Key) catalog.Health) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now, next := time.Now(), make(map[Key]*probed, len(targets))
-	var q queue
-	for _, t := range targets {
-		old := p.targets[t.Key]
-		if old == nil || old.Target != t {
-			old = p.start(t, known, now)
-			q = append(q, old)
-		} else if !old.due.IsZero() {
-			q = append(q, old)
-		}
-		next[t.Key] = old
-	}
-	for key, old := range p.targets {
-		if next[key] != old {
-			old.dead = true
-		}
-	}
-	for i, t := range q {
-		t.index = i
-	}
-	heap.Init(&q)
-	p.targets, p.queue = next, q
-	p.metrics.targets.Set(float64(len(next)))
-	wait.Wake(p.wake)
-}
-
-// Update is like [Prober.Replace] for some of the targets, and its cost does not depend on the
-// others. It sets the given targets, and removes those of stale that are not among them.
+// Update sets the given targets, and removes those of stale that are not among them. It may be called before or during Run, and
+// its cost does not depend on the other targets. An unchanged target keeps its state and schedule. A new or changed one starts with
+// its last published health, as returned by known, so that a change of the health owner changes no health. If known is nil, it starts
+// as [catalog.Unknown].
 func (p *Prober) Update(stale []Key, targets []Target, known func(Key) catalog.Health) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -48,12 +48,7 @@ func (x *Service) Feature() feature.Feature {
 	}
 }
 
-// Recent asks all regions for their lookups. It remembers each service's last one for [counter.Remembered].
-func (x *Service) Recent(ctx context.Context) *Summary {
-	return x.ofRegions(ctx, &lookupspb.CollectRequest{}, x.Members.Regions())
-}
-
-// InRegion is like [Service.Recent], but asks only the replicas of this region.
+// InRegion asks the replicas of this region for their lookups. They remember each service's last one for [counter.Remembered].
 func (x *Service) InRegion(ctx context.Context) *Summary {
 	return x.ofRegions(ctx, &lookupspb.CollectRequest{}, nil)
 }

@@ -163,9 +163,6 @@ var capabilities = [...]Capability{
 	{Feature: FeatureTracing, Clients: Envoy, Otherwise: "the program sets up OpenTelemetry itself"},
 }
 
-// Capabilities returns the table of capabilities.
-func Capabilities() []Capability { return slices.Clone(capabilities[:]) }
-
 func capabilityOf(feature Feature) Capability {
 	for _, c := range &capabilities {
 		if c.Feature == feature {

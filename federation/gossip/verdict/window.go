@@ -7,9 +7,6 @@ const (
 	buckets    = 32
 )
 
-// MaxWindow is the longest span that a [Window] can sum.
-const MaxWindow = (buckets - 1) * bucketSpan
-
 // Window counts heartbeats sent and answered over the last few seconds, in steps of
 // 100 ms. The zero value is empty and ready. It is not safe for concurrent use.
 type Window struct {

@@ -23,7 +23,7 @@ var saturationColumns = columnGroup{
 func saturationCells(r *loadpb.TopRow) []any {
 	s := r.GetSaturation()
 	if s == nil {
-		return slices.Repeat([]any{""}, 10) // an older replica reports none; one empty cell for each column
+		return slices.Repeat([]any{""}, 10) // one empty cell for each column
 	}
 	optionalRate := func(rate *float64) string {
 		if rate == nil {
@@ -62,7 +62,7 @@ func (v topView) showSaturation(p *output.Printer, r *loadpb.TopResponse) {
 	}
 	p.Line("LONGEST, BREAKER and EJECTED are the peaks of one client. The other columns are means, summed over the clients.")
 	if slices.ContainsFunc(r.GetRows(), func(row *loadpb.TopRow) bool { return row.GetSaturation() == nil }) {
-		p.Line("Saturation is unknown where a replica runs an earlier release.")
+		p.Line("Saturation is unknown where no client has reported it.")
 	}
 }
 

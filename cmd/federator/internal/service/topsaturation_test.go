@@ -47,7 +47,7 @@ shop/api  9.0    0.0      0s       0.0     10.0   99%      maxConnections=1000  
 shop/old  -      -        -        -       -      -        -                    -            -          -
 
 LONGEST, BREAKER and EJECTED are the peaks of one client. The other columns are means, summed over the clients.
-Saturation is unknown where a replica runs an earlier release.
+Saturation is unknown where no client has reported it.
 ` + notes + period,
 		},
 	} {
