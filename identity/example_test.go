@@ -16,7 +16,7 @@ func Example() {
 
 	key, err := identity.NewKey()
 	exitOn(err)
-	cert, err := root.SignIntermediate("us-west", 1, key.Public(), now)
+	cert, err := root.SignIntermediate("us-west", 1, key.Public(), identity.IntermediateTTL, now)
 	exitOn(err)
 	list, err := root.SignList(identity.List{
 		TrustDomain:   "acme.example",

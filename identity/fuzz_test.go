@@ -126,7 +126,7 @@ func FuzzVerifyChain(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	cert, err := root.SignIntermediate("us-west", 1, key.Public(), start)
+	cert, err := root.SignIntermediate("us-west", 1, key.Public(), IntermediateTTL, start)
 	if err != nil {
 		f.Fatal(err)
 	}

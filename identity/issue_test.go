@@ -28,7 +28,7 @@ func TestCertificateNeverOutlivesItsSigner(t *testing.T) {
 	if got := must.Get(ParseCertificate(raw[0])).NotAfter; !got.Equal(w.west.Certificate.NotAfter) {
 		t.Fatalf("the leaf is valid to %s, its signer to %s", got, w.west.Certificate.NotAfter)
 	}
-	cert := must.Get(w.root.SignIntermediate("us-west", 2, key.Public(), w.root.Certificate.NotAfter.Add(-time.Hour)))
+	cert := must.Get(w.root.SignIntermediate("us-west", 2, key.Public(), IntermediateTTL, w.root.Certificate.NotAfter.Add(-time.Hour)))
 	if !cert.NotAfter.Equal(w.root.Certificate.NotAfter) {
 		t.Fatalf("expected the intermediate to expire with the root, found %s", cert.NotAfter)
 	}
@@ -38,7 +38,7 @@ func TestCertificateNeverOutlivesItsSigner(t *testing.T) {
 			t.Fatalf("an intermediate that is not valid at %s signed", now)
 		}
 	}
-	if _, err := w.root.SignIntermediate("us-west", 2, key.Public(), w.root.Certificate.NotAfter.Add(time.Minute)); err == nil {
+	if _, err := w.root.SignIntermediate("us-west", 2, key.Public(), IntermediateTTL, w.root.Certificate.NotAfter.Add(time.Minute)); err == nil {
 		t.Fatal("an expired root signed")
 	}
 }
@@ -102,7 +102,7 @@ func TestIssuerRefusesBadRequests(t *testing.T) {
 	}
 	// A region's name must be one DNS label in lower case.
 	for _, region := range []string{"", "US", "a.b"} {
-		if _, err := w.root.SignIntermediate(region, 1, p256, start); err == nil {
+		if _, err := w.root.SignIntermediate(region, 1, p256, IntermediateTTL, start); err == nil {
 			t.Errorf("region %q: signed", region)
 		}
 	}

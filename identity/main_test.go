@@ -52,7 +52,7 @@ func listed(i *Intermediate) ListedIntermediate {
 func (w *world) intermediate(root *Root, region string, epoch uint64) *Intermediate {
 	w.t.Helper()
 	key := must.Get(NewKey())
-	cert := must.Get(root.SignIntermediate(region, epoch, key.Public(), w.now))
+	cert := must.Get(root.SignIntermediate(region, epoch, key.Public(), IntermediateTTL, w.now))
 	return must.Get(OpenIntermediate(cert.Raw, root.Certificate.Raw, must.Get(MarshalKey(key))))
 }
 

@@ -65,14 +65,9 @@ func (r *Root) KeyID() KeyID { return CertKeyID(r.Certificate) }
 // MarshalKey encodes the private key, to be given to [Seal] and nothing else.
 func (r *Root) MarshalKey() ([]byte, error) { return MarshalKey(r.key) }
 
-// SignIntermediate calls [Root.SignIntermediateFor] with [IntermediateTTL].
-func (r *Root) SignIntermediate(region string, epoch uint64, pub crypto.PublicKey, now time.Time) (*x509.Certificate, error) {
-	return r.SignIntermediateFor(region, epoch, pub, IntermediateTTL, now)
-}
-
-// SignIntermediateFor certifies the key of a region's intermediate for one epoch.
+// SignIntermediate certifies the key of a region's intermediate for one epoch.
 // The caller must have checked that the region holds the key ([ParseRequest]).
-func (r *Root) SignIntermediateFor(region string, epoch uint64, pub crypto.PublicKey, ttl time.Duration,
+func (r *Root) SignIntermediate(region string, epoch uint64, pub crypto.PublicKey, ttl time.Duration,
 	now time.Time) (*x509.Certificate, error) {
 	if !isLabel(region) {
 		return nil, fmt.Errorf("region %q: expected a DNS label", region)
@@ -131,7 +126,7 @@ func (r *Root) TestCA(now time.Time) (*Intermediate, error) {
 	if err != nil {
 		return nil, err
 	}
-	cert, err := r.SignIntermediateFor("test", 1, key.Public(), time.Minute, now)
+	cert, err := r.SignIntermediate("test", 1, key.Public(), time.Minute, now)
 	if err != nil {
 		return nil, err
 	}

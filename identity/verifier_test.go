@@ -154,7 +154,7 @@ func TestListedKeyUnderAnUnknownRootIsRefused(t *testing.T) {
 	w := newWorld(t, start)
 	// The same intermediate key, certified by another root of the same name.
 	other := must.Get(NewRoot(td, start))
-	cert := must.Get(other.SignIntermediate("us-west", 1, w.west.key.Public(), start))
+	cert := must.Get(other.SignIntermediate("us-west", 1, w.west.key.Public(), IntermediateTTL, start))
 	twin := must.Get(OpenIntermediate(cert.Raw, other.Certificate.Raw, must.Get(w.west.MarshalKey())))
 	_, err := w.verifier.VerifyChain(w.replica(twin, "a", defaultTTL).Chain(), start)
 	if err == nil || !strings.Contains(err.Error(), "none of the trusted roots") {

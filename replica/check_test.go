@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"google.golang.org/grpc/credentials/insecure"
 	"os"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ func (a *agent) awaitProblem(t *testing.T, code string, substrings ...string) {
 // empty, it waits until there is no warning.
 func (a *agent) awaitStaleWarning(t *testing.T, text string) {
 	t.Helper()
-	conn := must.Get(rpc.LocalClient(a.cfg.Listen.Socket))
+	conn := must.Get(grpc.NewClient("unix:"+a.cfg.Listen.Socket, grpc.WithTransportCredentials(insecure.NewCredentials())))
 	defer conn.Close()
 	await.Until(t, 2*waitTimeout, fmt.Sprintf("a listing with the warning %q", text), func() error {
 		var header metadata.MD

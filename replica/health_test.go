@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -24,7 +25,6 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/mesh/plaintext"
-	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/test/support/await"
@@ -40,7 +40,7 @@ type socketClient struct {
 }
 
 func newSocketClient(t *testing.T, a *agent) socketClient {
-	conn := must.Get(rpc.LocalClient(a.cfg.Listen.Socket))
+	conn := must.Get(grpc.NewClient("unix:"+a.cfg.Listen.Socket, grpc.WithTransportCredentials(insecure.NewCredentials())))
 	t.Cleanup(func() { _ = conn.Close() })
 	return socketClient{t, conn, livepb.NewLiveClient(conn)}
 }

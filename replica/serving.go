@@ -52,7 +52,7 @@ func (r *Replica) openServers() (err error) {
 	intercept := grpc.ChainUnaryInterceptor(r.region.MarkStaleReads, hide.FromViewers(access.RequireRole))
 	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept, grpc.ChainStreamInterceptor(onSchedule(&r.schedule))}
 	options = append(options, r.queues.certificates.ServerOptions()...)
-	if r.servers, err = rpc.NewServersWith(access, r.metrics, options...); err != nil {
+	if r.servers, err = rpc.NewServers(access, r.metrics, options...); err != nil {
 		return err
 	}
 	r.onClose(func() error { // the servers have stopped already, unless the replica failed to open

@@ -45,7 +45,7 @@ type probePort struct {
 func startProbePort(t *testing.T) *probePort {
 	p := &probePort{root: must.Get(identity.NewRoot(probeTrustDomain, time.Now()))}
 	caKey, key := must.Get(identity.NewKey()), must.Get(identity.NewKey())
-	certificate := must.Get(p.root.SignIntermediate("west", 1, caKey.Public(), time.Now()))
+	certificate := must.Get(p.root.SignIntermediate("west", 1, caKey.Public(), identity.IntermediateTTL, time.Now()))
 	p.ca = must.Get(identity.OpenIntermediate(certificate.Raw, p.root.Certificate.Raw, must.Get(identity.MarshalKey(caKey))))
 	p.list = identity.List{TrustDomain: probeTrustDomain, Roots: [][]byte{p.root.Certificate.Raw}, Intermediates: []identity.ListedIntermediate{{Region: "west", Epoch: 1, KeyID: p.ca.KeyID()}}}
 	verifier := identity.NewVerifier(probeTrustDomain, p.root.Certificate)

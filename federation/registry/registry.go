@@ -110,7 +110,7 @@ func (a *Registry) Register(ctx context.Context, meta state.Meta, founder catalo
 		if plan := a.Certs.Plan(); plan.Version > 0 {
 			ttl = plan.Policy.Lifetimes().Intermediate
 		}
-		cert, err := root.SignIntermediateFor(region, issued.Epoch, request.PublicKey, ttl, a.Certs.Clock.Now())
+		cert, err := root.SignIntermediate(region, issued.Epoch, request.PublicKey, ttl, a.Certs.Clock.Now())
 		if err != nil {
 			return nil, err
 		}

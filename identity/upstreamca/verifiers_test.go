@@ -21,7 +21,7 @@ func writeWorkload(dir, trustDomain string, key crypto.Signer, given [][]byte) e
 	chain := must.Get(order(identity.PublicKeyID(key.Public()), given))
 	root := must.Get(identity.NewRootLike(trustDomain, chain[0], key, time.Hour, time.Now()))
 	regionKey := must.Get(identity.NewKey())
-	region := must.Get(root.SignIntermediate("test", 1, regionKey.Public(), time.Now()))
+	region := must.Get(root.SignIntermediate("test", 1, regionKey.Public(), identity.IntermediateTTL, time.Now()))
 	ca := must.Get(identity.OpenIntermediate(region.Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(regionKey))))
 	signed := must.Get(ca.SignWorkload(identity.WorkloadRequest{Namespace: "shop", ServiceAccount: "web", PublicKey: key.Public()}, time.Now()))
 	sent := append(signed[:2], identity.DER(chain[:len(chain)-1])...)

@@ -39,7 +39,7 @@ func newDomain() *domain {
 	list := identity.List{TrustDomain: trustDomain, Sequence: 1, IssuedAt: now, Roots: [][]byte{d.root.Certificate.Raw}}
 	for _, region := range []string{"west", "east"} {
 		key := must.Get(identity.NewKey())
-		certificate := must.Get(d.root.SignIntermediate(region, 1, key.Public(), now))
+		certificate := must.Get(d.root.SignIntermediate(region, 1, key.Public(), identity.IntermediateTTL, now))
 		d.cas[region] = must.Get(identity.OpenIntermediate(certificate.Raw, d.root.Certificate.Raw, must.Get(identity.MarshalKey(key))))
 		list.Intermediates = append(list.Intermediates, identity.ListedIntermediate{Region: region, Epoch: 1, KeyID: d.cas[region].KeyID()})
 	}

@@ -70,7 +70,7 @@ func TestOnlyARequestThatFitsItsPodIsSigned(t *testing.T) {
 func TestTimesKeepTheRulesOfTheAPIServer(t *testing.T) {
 	founded := time.Date(2026, 1, 1, 0, 0, 0, 5e8, time.UTC)
 	root, key := must.Get(identity.NewRoot("acme.example", founded)), must.Get(identity.NewKey())
-	cert := must.Get(root.SignIntermediate("west", 1, key.Public(), founded))
+	cert := must.Get(root.SignIntermediate("west", 1, key.Public(), identity.IntermediateTTL, founded))
 	ca := must.Get(identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(key))))
 	for _, tt := range []struct {
 		now   time.Time

@@ -71,7 +71,7 @@ func serve(t *testing.T, entries ...Entry) *served {
 func (s *served) newRoot() {
 	founded := time.Now().Add(-24 * time.Hour)
 	root, key := must.Get(identity.NewRoot(trustDomain, founded)), must.Get(identity.NewKey())
-	s.ca = must.Get(identity.OpenIntermediate(must.Get(root.SignIntermediate("west", 1, key.Public(), founded)).Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(key))))
+	s.ca = must.Get(identity.OpenIntermediate(must.Get(root.SignIntermediate("west", 1, key.Public(), identity.IntermediateTTL, founded)).Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(key))))
 }
 
 // issue returns leaf and intermediate.

@@ -137,7 +137,7 @@ func (r *region) certify(resp *pb.EnrollResponse, a enroll.Admission) error {
 	if err != nil {
 		return err
 	}
-	cert, err := r.domain.Root.SignIntermediate(a.Replica.Region, 1, ca.PublicKey, time.Now())
+	cert, err := r.domain.Root.SignIntermediate(a.Replica.Region, 1, ca.PublicKey, identity.IntermediateTTL, time.Now())
 	if err != nil {
 		return err
 	}

@@ -48,14 +48,3 @@ func Client(connect Connect, extra ...grpc.DialOption) (*grpc.ClientConn, error)
 	}
 	return c, nil
 }
-
-// LocalClient makes a client of the Unix socket at path.
-func LocalClient(path string) (*grpc.ClientConn, error) {
-	return Client(func(ctx context.Context) (net.Conn, error) {
-		c, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
-		if err != nil {
-			return nil, fmt.Errorf("connect to the agent's socket: %w; is the agent running, and is --socket correct?", err)
-		}
-		return c, nil
-	})
-}

@@ -19,11 +19,8 @@ type Servers struct {
 	Main, Enroll *grpc.Server
 }
 
-// NewServers creates both servers. r may be nil.
-func NewServers(a *Access, r prometheus.Registerer) (*Servers, error) { return NewServersWith(a, r) }
-
-// NewServersWith is like [NewServers], and passes more options to both servers.
-func NewServersWith(a *Access, r prometheus.Registerer, more ...grpc.ServerOption) (*Servers, error) {
+// NewServers creates both servers, and passes more options to each. r may be nil.
+func NewServers(a *Access, r prometheus.Registerer, more ...grpc.ServerOption) (*Servers, error) {
 	m, err := newMetrics(r)
 	if err != nil {
 		return nil, fmt.Errorf("register gRPC metrics: %w", err)

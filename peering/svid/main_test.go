@@ -40,7 +40,7 @@ func newAuthority(t *testing.T) *authority {
 	must.OK(t, err)
 	key, err := identity.NewKey()
 	must.OK(t, err)
-	cert, err := root.SignIntermediate("us-west", 1, key.Public(), time.Now())
+	cert, err := root.SignIntermediate("us-west", 1, key.Public(), identity.IntermediateTTL, time.Now())
 	must.OK(t, err)
 	der, err := identity.MarshalKey(key)
 	must.OK(t, err)

@@ -239,7 +239,7 @@ func (f *fixture) intermediate(root *identity.Root) *identity.Intermediate {
 	f.t.Helper()
 	key, err := identity.NewKey()
 	must.OK(f.t, err)
-	cert, err := root.SignIntermediate("us-west", 1, key.Public(), time.Now())
+	cert, err := root.SignIntermediate("us-west", 1, key.Public(), identity.IntermediateTTL, time.Now())
 	must.OK(f.t, err)
 	der, err := identity.MarshalKey(key)
 	must.OK(f.t, err)

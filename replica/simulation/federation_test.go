@@ -80,7 +80,7 @@ func (f *federation) newReplica(h *host) *replica {
 	region, address := regionName(h.index), h.address().String()
 	key, err := identity.NewKey()
 	must.OK(f.t, err)
-	certificate, err := f.root.SignIntermediate(region, 1, key.Public(), time.Now())
+	certificate, err := f.root.SignIntermediate(region, 1, key.Public(), identity.IntermediateTTL, time.Now())
 	must.OK(f.t, err)
 	encoded, err := identity.MarshalKey(key)
 	must.OK(f.t, err)

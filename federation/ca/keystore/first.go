@@ -15,7 +15,7 @@ func FirstIntermediate(root *identity.Root, region string, ttl time.Duration, no
 		return nil, err
 	}
 	const firstEpoch = 1
-	cert, err := root.SignIntermediateFor(region, firstEpoch, key.Public(), ttl, now)
+	cert, err := root.SignIntermediate(region, firstEpoch, key.Public(), ttl, now)
 	if err != nil {
 		return nil, err
 	}

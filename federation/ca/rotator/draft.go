@@ -60,7 +60,7 @@ func (d *draft) certify(s *rotation.Step, report *rotation.Report) (*x509.Certif
 		if err != nil {
 			return nil, err
 		}
-		return d.root.SignIntermediateFor(s.Region, s.Epoch, request.PublicKey, s.Lifetime, d.now)
+		return d.root.SignIntermediate(s.Region, s.Epoch, request.PublicKey, s.Lifetime, d.now)
 	}
 	if old, err := identity.ParseCertificate(s.Key.Certificate); err == nil {
 		return d.root.Recertify(old, s.Lifetime, d.now)
@@ -74,7 +74,7 @@ func (d *draft) certify(s *rotation.Step, report *rotation.Report) (*x509.Certif
 	if err != nil {
 		return nil, err
 	}
-	return d.root.SignIntermediateFor(s.Region, s.Epoch, reported.PublicKey, s.Lifetime, d.now)
+	return d.root.SignIntermediate(s.Region, s.Epoch, reported.PublicKey, s.Lifetime, d.now)
 }
 
 func (d *draft) newRoot(s *rotation.Step) error {

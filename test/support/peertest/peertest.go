@@ -89,7 +89,7 @@ func (d *Domain) Region(name string) *identity.Intermediate {
 	}
 	key, err := identity.NewKey()
 	must.OK(d.t, err)
-	cert, err := d.Root.SignIntermediate(name, 1, key.Public(), time.Now())
+	cert, err := d.Root.SignIntermediate(name, 1, key.Public(), identity.IntermediateTTL, time.Now())
 	must.OK(d.t, err)
 	der, err := identity.MarshalKey(key)
 	must.OK(d.t, err)

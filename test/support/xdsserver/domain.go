@@ -29,7 +29,7 @@ type Domain struct {
 func NewDomain(t testing.TB, name string) *Domain {
 	founded := time.Now().Add(-24 * time.Hour)
 	root, key := must.Get(identity.NewRoot(name, founded)), must.Get(identity.NewKey())
-	cert := must.Get(root.SignIntermediate(Region, 1, key.Public(), founded))
+	cert := must.Get(root.SignIntermediate(Region, 1, key.Public(), identity.IntermediateTTL, founded))
 	return &Domain{t, root, must.Get(identity.OpenIntermediate(cert.Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(key)))), filepath.Join(t.TempDir(), "warnings.log")}
 }
 
