@@ -77,7 +77,7 @@ func command(dir, name string, args ...string) (string, error) {
 const (
 	envelopeFile = "federation/state/envelope.go"
 	registryFile = "federation/state/registry.go"
-	objectsFile  = "federation/objectapi/objects.go"
+	commitFile   = "federation/objectapi/commit.go"
 )
 
 // edit replaces one text of a source file; it has to be there exactly once.
@@ -87,7 +87,7 @@ type edit struct{ file, from, to string }
 const newKind = "novelty"
 
 // edits make the next release out of the current tree: it has one more protocol, which
-// creating a token needs, and a policy named novelty/NAME becomes an object of that kind.
+// creating a token needs, and a policy named novelty/x becomes an object of that kind.
 func edits() []edit {
 	return []edit{
 		{envelopeFile, "= raftprotocol.Newest\n", "= raftprotocol.Newest + 1\n"},
@@ -99,10 +99,11 @@ func edits() []edit {
 }
 
 func versionBefore(`},
-		{objectsFile, "	cmd := &state.PutObject{", fmt.Sprintf(`	if name, ok := strings.CutPrefix(key.Name, "%[1]s/"); ok {
-		key = catalog.ObjectKey{Kind: "%[1]s", Name: name}
+		{commitFile, "	cmd := step[0]\n", fmt.Sprintf(`	cmd := step[0]
+	if put, ok := cmd.(*state.PutObject); ok && put.Name == "%[1]s/x" {
+		put.Kind, put.Name = "%[1]s", "x"
 	}
-	cmd := &state.PutObject{`, newKind)},
+`, newKind)},
 	}
 }
 
