@@ -62,6 +62,13 @@ func (b changeBatch) missing(s *Store, scope *kindspb.Prune) (missing []*Change,
 			return nil, err
 		}
 	}
+	inScope := func(name string) bool {
+		return scope.GetNamespace() == "" || strings.HasPrefix(name, scope.GetNamespace()+"/")
+	}
+	if !slices.ContainsFunc(b.changes, func(c *Change) bool { return inScope(c.Name) }) {
+		return nil, apierror.Invalid("nothing was changed: the files have no %s in namespace %s, so --prune would delete all of them; "+
+			"check the files, or delete the last ones with: federator delete %s NAME", b.kind.Name, scope.GetNamespace(), b.kind.Plural)
+	}
 	given := map[ID]bool{}
 	for _, c := range b.changes {
 		if c.Cluster != cluster {
@@ -71,8 +78,7 @@ func (b changeBatch) missing(s *Store, scope *kindspb.Prune) (missing []*Change,
 		given[c.id()] = true
 	}
 	for _, stored := range b.all(s) {
-		inNamespace := scope.GetNamespace() == "" || strings.HasPrefix(stored.Name, scope.GetNamespace()+"/")
-		if inNamespace && stored.Cluster == cluster && !given[stored.ID] {
+		if inScope(stored.Name) && stored.Cluster == cluster && !given[stored.ID] {
 			missing = append(missing, &Change{Object: kinds.Object{Kind: b.kind, Name: stored.Name, Cluster: cluster}})
 		}
 	}

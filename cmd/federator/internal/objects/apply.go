@@ -49,6 +49,7 @@ cluster of --cluster. Objects from Kubernetes or from an agent's services file a
 			if err != nil {
 				return err
 			}
+			files.complete = request.GetPrune() != nil
 			objects, err := c.loadValid(files, args)
 			if err != nil {
 				return err

@@ -35,6 +35,7 @@ after an error.`,
 			if err != nil {
 				return err
 			}
+			files.complete = request.GetPrune() != nil
 			objects, err := c.loadValid(files, args)
 			if err != nil {
 				return err

@@ -32,6 +32,8 @@ type fileFlags struct {
 	cluster        string
 	namespace      string
 	skipOtherKinds bool
+	// complete refuses what suggests that the files have more objects than were read. --prune would delete those.
+	complete bool
 }
 
 func (f *fileFlags) register(cmd *cobra.Command) {
@@ -58,13 +60,24 @@ func (c commands) load(f fileFlags, argPaths []string) (*kinds.Loader, error) {
 	seen := map[string]bool{}
 	for _, path := range paths {
 		files, err := expandPath(path, f.recursive)
+		if err == nil && f.complete && !f.recursive {
+			if all, _ := expandPath(path, true); len(all) > len(files) {
+				err = errors.New("its subdirectories have files too, whose objects --prune would delete; pass -R, or name each file")
+			}
+		}
 		if err != nil {
 			loader.Errors = append(loader.Errors, unreadable(path, err))
 		}
 		for _, name := range files {
-			if !seen[filepath.Clean(name)] {
-				seen[filepath.Clean(name)] = true
-				c.loadFile(loader, name)
+			if seen[filepath.Clean(name)] {
+				continue
+			}
+			seen[filepath.Clean(name)] = true
+			before := len(loader.Objects) + len(loader.Errors)
+			c.loadFile(loader, name)
+			if f.complete && len(loader.Objects)+len(loader.Errors) == before {
+				const reason = "the file has no object, so --prune would delete those that it had; remove the file if you intend that"
+				loader.Errors = append(loader.Errors, kinds.Problem{File: name, Reason: reason})
 			}
 		}
 	}

@@ -2,6 +2,8 @@ package objects
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -96,12 +98,13 @@ func TestPruneRefusesAnUnclearScopeAndUnsafeDeletions(t *testing.T) {
 	for _, test := range []struct{ files, flags, want string }{
 		{policyOf("shop/b"), "--prune policies", "requires either --namespace or --all-namespaces"},
 		{policyOf("shop/b"), "--prune policies,staticservices -A", "the files have no StaticService"},
+		{policyOf("default"), "--prune policies -n shop", "the files have no ResolutionPolicy in namespace shop"},
 		{policyOf("shop/b"), "--prune all -A", "unknown kind"},
 		{policyOf("shop/b"), "--prune policies -A -n shop", "exclude each other"},
 		{policyOf("shop/b"), "--prune policies -A --skip-other-kinds", "exclude each other"},
 		{policyOf("shop/b"), "--prune policies -A --dry-run --kubernetes all", "exclude each other"},
 		{policyOf("shop/b"), "-A", "requires --prune"},
-		{"services: []", "--prune staticservices -A", "expected at least one object"},
+		{"services: []", "--prune staticservices -A", "the file has no object"},
 		{deny, "--prune exportrules -n shop", "--namespace cannot limit"},
 		{deny + policyOf("shop/b"), "--prune exportrules", "would refuse 1 export(s)"},
 	} {
@@ -113,4 +116,25 @@ func TestPruneRefusesAnUnclearScopeAndUnsafeDeletions(t *testing.T) {
 
 	// The new rule takes over from the one that is deleted.
 	a.succeeds(deny+strings.Replace(allow, "name: allow", "name: renamed", 1), "apply -f - --prune exportrules", "exportrule/allow deleted")
+}
+
+// An object that the command has not read would count as missing.
+func TestPruneRefusesFilesThatMayBeIncomplete(t *testing.T) {
+	a := newAgent(t, builtin.Kinds())
+	a.succeeds(policyOf("shop/a")+policyOf("shop/b"), "apply -f -")
+	dir := t.TempDir()
+	write := func(name, content string) {
+		must.OK(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o700))
+		must.OK(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
+	write("a.yaml", policyOf("shop/a"))
+	write(".git/config", "")
+	write("below/b.yaml", policyOf("shop/b"))
+	command := "apply -n shop --prune policies -f " + dir
+	a.fails(noStdin, command, "pass -R")
+	a.succeeds(noStdin, command+" -R")
+
+	write("below/b.yaml", "") // as after a generator has failed
+	a.fails(noStdin, command+" -R", "b.yaml: the file has no object")
+	a.expectStored("resolutionpolicy/shop/a", "resolutionpolicy/shop/b")
 }
