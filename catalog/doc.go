@@ -11,4 +11,7 @@
 // replicas with the same data therefore have the same view, with one exception: which
 // copy of an [Object] a replica accepts depends on the [Signers] that it knows and on
 // its region's [RegionTrust].
+//
+// The folder policy has routes and policies as values. Package raftprotocol lists the versions of the stored and replicated format,
+// kindindex is a generated table of the kinds, and kubenames has the names of federator's objects in Kubernetes.
 package catalog

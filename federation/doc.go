@@ -5,7 +5,9 @@
 //   - Services: publisher writes what the sources find, and gossip spreads health changes.
 //   - Failure detection: gossip decides that a region is unreachable, and reachability then probes its endpoints.
 //   - Objects: objectapi writes those of operators, objects copies those of other regions, and lostwrites reports conflicts.
-//   - Membership and trust: registry has the regions, and ca issues and rotates certificates and keys.
+//   - Membership and trust: registry has the regions, and admin removes clusters and moves the leadership. In ca, issuer signs
+//     every certificate, and rotator replaces keys.
+//   - The replica itself: addresses, clock, rollback and selfcheck notice when its addresses, time, data or CPU cannot be relied on.
 //
 // A feature plugs into a replica by returning a feature.Feature.
 package federation

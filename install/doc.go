@@ -10,4 +10,7 @@
 // Only the join token passes from one cluster to another. It pins the root of the trust domain,
 // and is valid once, for one hour, for one region and cluster. It goes from a replica's
 // response directly into a Secret, and never appears in process arguments, output or files.
+//
+// Package clusterdns edits the cluster's DNS, keeping sets up kept names, components handles the optional parts of an installation,
+// and probe makes the real calls of "federator check --probe".
 package install

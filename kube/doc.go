@@ -12,7 +12,8 @@
 //   - kube/exports publishes the Services that ServiceExports select (Multi-Cluster Services
 //     API, KEP-1645).
 //   - kube/imports writes ServiceImports, derived Services and EndpointSlices.
-//   - kube/attest authenticates pods by their service account tokens.
+//   - kube/keptname decides how the ordinary name of a Service fails over.
+//   - kube/attest authenticates pods by their service account tokens, and kube/podsigner signs their certificates.
 //   - kube/pod handles the addresses and membership of a replica that runs in a StatefulSet.
 //
 // kube/laptop runs in the command line. With the operator's kubeconfig, it connects to clusters and to the replicas in their pods.

@@ -5,7 +5,7 @@
 //	definition, check, program ─> registrar ─> lease ═ peer port ═> leases ─┐
 //	services file ─> hostendpoints (hostnames, lookup) ─────────────────────┼─> publisher, which calls setmerge ─> catalog
 //	kube/exports ───────────────────────────────────────────────────────────┘
-//	catalog ─> machinecatalog ─> sidecar/sidecarxds ─> the sidecar that mesh starts for "run --mesh"
+//	catalog ─> machinecatalog ─> mesh/sidecarxds ─> the sidecar that mesh starts for "run --mesh"
 //
 // Package lease is the protocol and the machine's side of it, and leases grants and expires them on a replica. Package
 // maintenance says which endpoints the catalog withholds from clients, and maintenancerun deletes expired entries.

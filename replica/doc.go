@@ -1,5 +1,5 @@
 // Package replica runs a replica. It opens the replica's components, connects them, and stops them in
-// reverse order. The components are the packages under federation and federation, and
+// reverse order. Most components are in the folder federation, and
 // features.go lists the features. federation/DESIGN.md has the rules that they follow.
 //
 // [Init] creates a trust domain and its first region in an empty data directory. [Join] adds a replica to a

@@ -6,4 +6,7 @@
 //
 // A source that cannot be read sends an Update with only an error. Such an Update removes nothing:
 // the last good state stays published, and is marked stale.
+//
+// Package file reads the services file, and probe makes health checks. Package hostnames resolves endpoints that are host names, and
+// setmerge joins what several sources say of one service.
 package source

@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -61,6 +62,12 @@ func syntaxMistake(text []byte, err error) Mistakes {
 	}
 	if errorsFromZero.MatchString(m.Reason) || m.Line == 0 && !errorsWithoutLine.MatchString(m.Reason) {
 		m.Line++
+	}
+	if strings.Contains(m.Reason, "tab character") { // the library names the line of the value before the tab
+		rest := bytes.SplitN(text, []byte("\n"), m.Line)
+		if before, _, found := bytes.Cut(rest[len(rest)-1], []byte("\t")); found {
+			m.Line += bytes.Count(before, []byte("\n"))
+		}
 	}
 	m.Reason = "not valid YAML: " + m.Reason
 	lines := bytes.SplitN(bytes.TrimRight(text, "\r\n"), []byte("\n"), m.Line+1)

@@ -161,6 +161,7 @@ func TestParseQuotesTheLineOfASyntaxError(t *testing.T) {
 		"a:\r\n\tb: 1\r\n":                       "line 2: " + tab + `; the line is "\tb: 1"`,
 		"\xff\xfea\x00:\x00\n\x00\t\x00b\x00":    "line 2: " + tab + `; the line is "\tb"`,
 		"a: 1\n---\nb:\n\tc: “d”":                "line 4: " + tab + `; the line is "\tc: “d”"`,
+		"a: 1\nb: c\n\n\td: e\n":                 `line 4: not valid YAML: found a tab character that violates indentation; the line is "\td: e"`,
 		"kind: Secret\ndata:\n\tkey: c2VjcmV0\n": "line 3: " + tab,
 		"```yaml\na: 1\n":                        "line 1: " + tab + "; the line is \"```yaml\"",
 		"a: 1\nb: {c: 1\nd: 2\n":                 `line 2: not valid YAML: did not find expected ',' or '}'; the line is "b: {c: 1"`,
