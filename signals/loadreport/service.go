@@ -183,8 +183,8 @@ func (x *Service) Run(ctx context.Context) error {
 		for _, region := range x.Members.Others() {
 			sources = append(sources, exchange.Source{Region: region})
 		}
-		x.forgetCopiers(sources)
 		pollers.Keep(ctx, sources, x.poll)
+		x.forgetCopiers(sources) // after Keep has ended the requests of former sources, which hold their copiers' locks
 		wait.Poll(ctx, time.Second)
 	}
 	return nil
