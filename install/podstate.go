@@ -20,8 +20,7 @@ func (e *logEntry) warns() bool {
 	return (e.Level == "WARN" || e.Level == "ERROR") && !strings.HasPrefix(e.Message, "problem ")
 }
 
-// normalAtStart reports whether a healthy region of release 0.5 logs this warning while it forms. Its Raft warns of
-// every election and of every replica that has yet to catch up.
+// normalAtStart reports whether a healthy region can log this warning while it forms.
 func (e *logEntry) normalAtStart() bool {
 	return strings.HasPrefix(e.Message, "raft: ") || strings.HasPrefix(e.Message, "two replicas are one voter")
 }

@@ -177,7 +177,7 @@ func (f *federationServer) AdmitReplica(ctx context.Context, req *pb.AdmitReplic
 // CheckAdmission tells a region that redeems a token why this region would refuse the replica.
 func (f *federationServer) CheckAdmission(ctx context.Context, req *pb.CheckAdmissionRequest) (*pb.CheckAdmissionResponse, error) {
 	switch _, err := f.trustedCaller(ctx, createTokenRemedy); {
-	case rpc.Reason(err) == enroll.Code(enroll.ErrRestricted): // sent as a response, because older builds retry errors
+	case rpc.Reason(err) == enroll.Code(enroll.ErrRestricted): // sent as a response, because the refusal is final
 		return &pb.CheckAdmissionResponse{Code: rpc.Reason(err), Message: status.Convert(err).Message()}, nil
 	case err != nil:
 		return nil, err

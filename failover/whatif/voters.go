@@ -160,5 +160,5 @@ func (w *World) unknownVoters(outages []Outage) []string {
 	}
 	slices.Sort(regions)
 	return []string{"the loss of a cluster may cost " + brief.List(slices.Compact(regions), 5) +
-		" its quorum; the voters there are unknown, because the replicas did not answer or run an earlier release"}
+		" its quorum; the voters there are unknown, because the replicas did not answer"}
 }

@@ -111,7 +111,7 @@ func (w *Workload) Signable(ctx context.Context) error {
 	}
 	switch {
 	case apierrors.IsNotFound(err):
-		return fmt.Errorf("context %s: the ClusterTrustBundle %s does not exist, so no replica is signing pod certificates; run federator check --context %[1]s, and upgrade replicas of release 0.1 with federator install --context %[1]s", w.cluster.Context, podsigner.BundleName)
+		return fmt.Errorf("context %s: the ClusterTrustBundle %s does not exist, so no replica is signing pod certificates; run federator check --context %[1]s", w.cluster.Context, podsigner.BundleName)
 	case apierrors.IsForbidden(err): // the owner of a namespace need not see it
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 // differ from them in [ir.WeightsLayer]. Any other change sends the latest routes, and directly after them an empty layer.
 //
 // The layer never comes first. An Envoy that reconnects would otherwise return to the weights in its old routes until it
-// has the new ones. Replicas of release 0.4.0 do not know the layer, and their routes do not read it.
+// has the new ones.
 
 // weightsLayer is a client's subscription to [ir.WeightsLayer]. The client's lock guards it.
 type weightsLayer struct {

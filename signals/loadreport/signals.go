@@ -4,7 +4,7 @@ import "time"
 
 // A signal is a row that counts no finished requests. It tells a rollout what the counts cannot.
 // Signals travel between the replicas of a region like other rows, but are stored apart, so that no
-// query, summary or metric has them. Replicas of release 0.3 discard them. A signal has no locality.
+// query, summary or metric has them. A signal has no locality.
 const (
 	// Quiet says that a client which has called the service is still reporting, and has had no answer
 	// from it since its previous report. Requests is how many requests it would have sent at its

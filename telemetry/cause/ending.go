@@ -248,7 +248,7 @@ func (e *Ending) ofConnecting() signals.Cause {
 	if c := signals.Cause(e.Reason); c.Meaning() != "" && c.IsError() {
 		return c
 	}
-	if e.Reason == "" { // a replica of release 0.4.0 has configured the Envoy
+	if e.Reason == "" { // Envoy has named no reason
 		return signals.ConnectFailed
 	}
 	return signals.Closed // during the handshake, which leaves no text

@@ -113,7 +113,7 @@ func (m *reading) readFailed(s *series, n uint64) bool {
 	default:
 		return false
 	}
-	var v verdict // of an Envoy that a replica of release 0.4.0 has configured
+	var v verdict // stays empty if the series names no reason
 	if s.reason != "" {
 		e := s.ending()
 		v = m.verdictOf(s, &e, e.OfConnection())

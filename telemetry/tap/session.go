@@ -259,7 +259,7 @@ func (s *session) nameRule(r *tappb.Request, e *entry, ending *cause.Ending, cal
 	case c == signals.PlaintextRefused:
 		r.DeniedBy = "the port is strict, and the call is in plaintext"
 	case c == signals.Denied, r.GetSide() == Client && (ending.MayBeDenial(c) || c == "" && r.GetStatus() == http.StatusForbidden):
-		// A server that a replica of release 0.4.0 has configured does not mark its 403.
+		// A 403 without a mark may be a denial too.
 		if r.DeniedBy = s.explainDenial(r, e[ir.TapTLS] != "", called, to); r.DeniedBy != "" {
 			r.Cause = string(signals.Denied)
 		}

@@ -21,8 +21,8 @@ var MarkedCauses = []signals.Cause{
 	signals.Denied, signals.RateLimited, signals.LimitUnavailable, signals.ProgramDown, signals.Reset, signals.ProtocolError,
 }
 
-// A series of requests that may have failed has further items among its response flags, each NAME=VALUE. Replicas of release
-// 0.4.0 skip them. The keys of [GuardsMetadataKey] are items too. Failed connections have their flags behind the version of TLS.
+// A series of requests that may have failed has further items among its response flags, each NAME=VALUE.
+// The keys of [GuardsMetadataKey] are items too. Failed connections have their flags behind the version of TLS.
 const (
 	MarkItem = "mark"
 	// WebStatusItem is the header grpc-status. Envoy has no gRPC status for gRPC-Web.
@@ -34,7 +34,7 @@ const (
 // ReasonTag is the second tag of such a series, whose value is a word of [Reasons]. No name in the first one has capitals.
 const ReasonTag = "WHY"
 
-// Some series of [FailedConnections] have a fourth field, so replicas of release 0.4.0 ignore them. It is one of these.
+// Some series of [FailedConnections] have a fourth field, which is one of these.
 const (
 	// ClosedField is for connections that [OpenedConnections] has too.
 	ClosedField = "closed"

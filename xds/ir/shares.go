@@ -112,8 +112,7 @@ func (s *Service) divide(cluster, clientRegion string, fewest int) (shares []sha
 	return shares
 }
 
-// shareSuffix ends the name of a share's cluster. Replicas of release 0.3 know its prefix, and keep such a
-// cluster for a client that arrives with it until the client has other routes.
+// shareSuffix ends the name of a share's cluster.
 func shareSuffix(versions []traffic.Target) string {
 	if len(versions) > 1 {
 		return "/split-to-" + Digest(AsJSON(versions))

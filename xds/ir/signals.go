@@ -57,12 +57,10 @@ const ObservedPrefix = "observed/"
 const RouteItem = "route"
 
 // An ingress gateway can have thousands of rules, so it counts each request again in a scope with a limit of its own. The target
-// of such a series begins with RuleTargetPrefix, and its protocol with RuleProtocolPrefix. Replicas of release 0.4.0 take it
-// for that of an internal listener, and skip it.
+// of such a series begins with RuleTargetPrefix, and its protocol with RuleProtocolPrefix.
 const RuleTargetPrefix, RuleProtocolPrefix = ObservedPrefix + "rule/", "+"
 
 // A gateway with few rules counts each success only once, in the series of its service. GatewayRouteItem then has the rule.
-// Replicas of release 0.5.0 skip that item, and so count the request only for its service.
 const GatewayRouteItem = "gatewayRoute"
 
 // CountOnceKey is 0 in the [TapLayer] of such a gateway, and absent otherwise. To change a listener instead would close its

@@ -45,8 +45,7 @@ const (
 	TapLines
 )
 
-// TapUpstream is the address to which the calling side has connected. It shares a line with what only the serving side has,
-// because replicas of release 0.5.0 ignore an entry with more lines.
+// TapUpstream is the address to which the calling side has connected. It shares a line with what only the serving side has.
 const TapUpstream = TapCaller
 
 // TapSeparator is in no details of Envoy, which have no spaces.

@@ -157,7 +157,7 @@ func (s *Snapshot) checkPods(facts *feature.Facts) (out []feature.Problem) {
 }
 
 // caTooShortForPods is part of the error of [identity.Intermediate.SignPod]. It is recognised by
-// its text because the error may come from a voter, which may run an older release.
+// its text because the error may come from a voter.
 const caTooShortForPods = "expected a CA with an hour left"
 
 // unsignedRemedy says what to do about the reason why the kubelets' requests are not answered.

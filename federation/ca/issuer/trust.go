@@ -189,7 +189,7 @@ func (c *Issuer) ExchangeTrust(ctx context.Context, with catalog.Replica) {
 	// new machine.
 	if !bytes.Equal(list, c.Verifier.Signed()) || !bytes.Equal(lineage, c.Verifier.SignedLineage()) {
 		everything := c.TrustFor(&pb.SignedTrust{})
-		_, _ = joiner.Report(ctx, address, c.Members.TrustDomain, with.Region, &pb.ReportRequest{Trust: everything}) // older builds refuse it
+		_, _ = joiner.Report(ctx, address, c.Members.TrustDomain, with.Region, &pb.ReportRequest{Trust: everything})
 	}
 }
 

@@ -59,7 +59,7 @@ func (r *Rotator) acknowledge(ctx context.Context) error {
 		return pb.NewSiblingsClient(c).Acknowledge(ctx, req)
 	})
 	if err != nil {
-		r.Log.Debug("could not send the acknowledgement to the leader", "error", err) // there is no leader, or it runs an older release
+		r.Log.Debug("could not send the acknowledgement to the leader", "error", err) // perhaps there is no leader
 		return errors.Join(ackErr, holdersErr)
 	}
 	r.learn(answer.GetTrust(), answer.GetProgress())

@@ -120,7 +120,7 @@ func (r *Resolver) ReportUnknown(ctx context.Context) {
 		}
 		if len(names) > 0 {
 			reporting, cancel := context.WithTimeout(ctx, askTimeout)
-			_, _ = r.replica.ReportUnknown(reporting, &meshpb.ReportUnknownRequest{Names: names}) // earlier releases lack the call
+			_, _ = r.replica.ReportUnknown(reporting, &meshpb.ReportUnknownRequest{Names: names}) // the report is only a hint
 			cancel()
 		}
 		wait.For(ctx, reportEvery)
