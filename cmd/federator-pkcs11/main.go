@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -14,8 +15,6 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
-
-	"github.com/federator/federator/internal/textfile"
 )
 
 func main() {
@@ -70,7 +69,7 @@ func run(ctx context.Context, args []string, log *slog.Logger) error {
 	if err := errors.Join(pinErr, err); err != nil {
 		return err
 	}
-	k.pin, k.public = strings.TrimRight(string(textfile.Decode(pin)), "\r\n"), chain[0].PublicKey
+	k.pin, k.public = strings.TrimRight(strings.TrimPrefix(string(pin), "\ufeff"), "\r\n"), chain[0].PublicKey
 	// Keep running if the token is absent, because it may appear later.
 	if err := k.use(func(*session) error { return nil }); errors.Is(err, errNoToken) {
 		log.Warn("the token is not available yet; signing fails until it is", "error", err)
@@ -85,7 +84,7 @@ func readChain(file string) (chain []*x509.Certificate, err error) {
 	if err != nil {
 		return nil, err
 	}
-	text = textfile.Decode(text)
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
