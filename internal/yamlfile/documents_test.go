@@ -2,8 +2,6 @@ package yamlfile
 
 import "testing"
 
-const cake = "kind: Recipe\nname: cake\nspec:\n  title: a cake\n  serves: 8\n"
-
 func TestNumbersAndBooleansMayBeInQuotes(t *testing.T) {
 	got, err := parse("kind: Recipe\nname: cake\nspec: {title: a, serves: \"8\", vegan: \"true\", degrees: '180', grams: {flour: \"500\"}}\n")
 	if err != nil {
