@@ -29,7 +29,7 @@ func TestProbeAmendsVerdicts(t *testing.T) {
 		{"the standby is blocked", &connprobepb.Report{Paths: paths(&connprobepb.Failure{Reason: "timed out"})}, whatif.Broken, drill.PlanUnsafe},
 	} {
 		p := probe{enabled: true, found: connprobe.Findings{Report: c.report}}
-		loss := &whatifpb.Loss{Region: "west", Services: 1, Verdict: whatif.OK}
+		loss := &whatifpb.Loss{Region: "west", Places: []*whatifpb.Place{{Region: "west"}}, Services: 1, Verdict: whatif.OK}
 		p.amendAnalysis(&whatifpb.Analysis{Losses: []*whatifpb.Loss{loss}})
 		plan := &drill.Plan{Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "west"}, Verdict: drill.PlanSafe}
 		p.amendPlan(plan)
