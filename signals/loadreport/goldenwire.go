@@ -105,7 +105,8 @@ func encodeGoldenBatches(batches []batch[goldenKey, packed], now time.Time) (out
 	for _, b := range batches {
 		encoded := &loadpb.GoldenBatch{Age: durationpb.New(now.Sub(b.at)), Rows: make([]*loadpb.GoldenRow, 0, len(b.entries))}
 		for _, e := range b.entries {
-			if row := encodeGoldenRow(*e.key, e.counts); e.key.Route != "" {
+			row := encodeGoldenRow(*e.key, e.counts)
+			if e.key.Route != "" {
 				encoded.RouteRows = append(encoded.RouteRows, row)
 			} else {
 				encoded.Rows = append(encoded.Rows, row)
