@@ -58,10 +58,10 @@ type launch struct {
 	dir     datadir.Dir
 	started time.Time
 
-	addrs    addresses.Tracker
-	moved    Advertise     // new addresses from Process.Moved, for the next run
-	schedule wait.Schedule // aligns the wake-ups of the replica's loops and streams
-	closers  []func() error
+	addrs   addresses.Tracker
+	moved   Advertise  // new addresses from Process.Moved, for the next run
+	running wait.Clock // measures running time, and aligns the wake-ups of the loops and streams
+	closers []func() error
 
 	wallClock   func() time.Time // the machine's clock
 	beforeWrite func()           // for tests: delays Raft's writes to the disk

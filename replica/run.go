@@ -28,7 +28,7 @@ import (
 // may still be writing. [launch.close] stops them, and releases the directory's lock last.
 func (r *Replica) run(ctx context.Context) error {
 	r.log.Info("replica starts", "cluster", r.info.Replica.Cluster, "peer", r.port.Addr(), "build", r.info.Replica.Build)
-	g, ctx := errgroup.WithContext(r.schedule.In(ctx)) // lets the periodic loops share their wake-ups
+	g, ctx := errgroup.WithContext(r.running.In(ctx)) // all loops share the running time, and their wake-ups
 	// Create the tasks first: rotator.Follow reads from this replica's record which release ran last, and a loop updates that.
 	for _, task := range r.tasks() {
 		g.Go(func() error {
@@ -194,17 +194,17 @@ func (r *Replica) createRegion(ctx context.Context) error {
 	return r.dir.RemoveFounding()
 }
 
-// onSchedule lets the loops of streaming calls share the wake-ups of the replica's own loops.
-func onSchedule(s *wait.Schedule) grpc.StreamServerInterceptor {
+// withClock lets the loops of streaming calls share the wake-ups of the replica's own loops.
+func withClock(s *wait.Clock) grpc.StreamServerInterceptor {
 	return func(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-		return handle(server, scheduledStream{stream, s.In(stream.Context())})
+		return handle(server, clockedStream{stream, s.In(stream.Context())})
 	}
 }
 
-type scheduledStream struct {
+type clockedStream struct {
 	grpc.ServerStream
 	ctx context.Context
 }
 
 // Context implements [grpc.ServerStream].
-func (s scheduledStream) Context() context.Context { return s.ctx }
+func (s clockedStream) Context() context.Context { return s.ctx }

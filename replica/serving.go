@@ -50,7 +50,7 @@ func (r *Replica) openServers() (err error) {
 		Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note,
 		RecordedProtocol: r.members.RecordedProtocol, Log: r.log}
 	intercept := grpc.ChainUnaryInterceptor(r.region.MarkStaleReads, hide.FromViewers(access.RequireRole))
-	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept, grpc.ChainStreamInterceptor(onSchedule(&r.schedule))}
+	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept, grpc.ChainStreamInterceptor(withClock(&r.running))}
 	options = append(options, r.queues.certificates.ServerOptions()...)
 	if r.servers, err = rpc.NewServers(access, r.metrics, options...); err != nil {
 		return err

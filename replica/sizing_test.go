@@ -195,7 +195,7 @@ func (f *sizedFederation) startClients() (stop func()) {
 	xdsAddress := func(n *simNode) string { return n.addr.String() + ":7444" }
 	for _, n := range f.running() {
 		listener := workloadListener{must.Get(n.host.Listen("tcp", xdsAddress(n)))}
-		start("the xDS server of "+n.String(), func() error { return n.xds.Server.Serve(n.schedule.In(ctx), listener) })
+		start("the xDS server of "+n.String(), func() error { return n.xds.Server.Serve(n.running.In(ctx), listener) })
 	}
 	for _, region := range f.regions {
 		for i, zone := range sizingZones {

@@ -37,7 +37,7 @@ func wakeUps(t *testing.T, prepare func(context.Context) context.Context) (count
 }
 
 func TestLoopsOnOneScheduleWakeUpTogether(t *testing.T) {
-	if got := wakeUps(t, WithSchedule); got != 99 {
+	if got := wakeUps(t, new(Clock).In); got != 99 {
 		t.Errorf("got %d wake-ups, want the 99 of the fastest loop", got)
 	}
 	if got := wakeUps(t, func(ctx context.Context) context.Context { return ctx }); got < 300 {
@@ -47,7 +47,7 @@ func TestLoopsOnOneScheduleWakeUpTogether(t *testing.T) {
 
 func TestARealignedScheduleWakesUpWithATicker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx := WithSchedule(t.Context())
+		ctx := new(Clock).In(t.Context())
 		time.Sleep(37 * time.Millisecond)
 		ticker := time.NewTicker(100 * time.Millisecond)
 		Realign(ctx)

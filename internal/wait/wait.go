@@ -1,4 +1,4 @@
-// Package wait provides a sleep that a context can cancel, a timeout in running time, the pauses between retries, and a way to wake a loop.
+// Package wait provides a sleep that a context can cancel, a clock of running time, the pauses between retries, and a way to wake a loop.
 package wait
 
 import (

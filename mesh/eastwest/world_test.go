@@ -56,7 +56,7 @@ type world struct {
 
 func inWorld(t *testing.T, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(wait.WithSchedule(t.Context()))
+		ctx, cancel := context.WithCancel(new(wait.Clock).In(t.Context()))
 		w := &world{t: t, ctx: ctx, catalog: catalog.New("west", "west"), state: state.NewState(), changed: make(chan struct{}, 1), ready: map[string]behavior{}, path: map[string]behavior{}}
 		defer w.running.Wait()
 		defer cancel()

@@ -173,7 +173,7 @@ func (r *replica) start(ctx context.Context, fail func(error)) {
 		Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: r.RTTs, Now: time.Now, Log: discard,
 		Signer: func() (*identity.Intermediate, bool) { return r.ca, true },
 	}
-	ctx, r.cancel = context.WithCancel(wait.WithSchedule(ctx))
+	ctx, r.cancel = context.WithCancel(new(wait.Clock).In(ctx))
 	for _, loop := range []func(context.Context) error{
 		r.followState, r.importer.Run, r.gossip.Run, r.observer.Run, exports.Run,
 		r.every(250*time.Millisecond, func(context.Context) error { r.catalog.Advance(time.Now()); return nil }),
