@@ -57,7 +57,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.history.Feature(r.catalog, r.clock.Now),
 		r.lookups.Feature(),
 		connprobe.Feature(r.members, r.peers, r.cfg.Zone),
-		new(selfcheck.PauseDetector).Feature(r.info.Replica, r.region, r.log),
+		selfcheck.PauseFeature(&r.running, r.info.Replica, r.region, r.log),
 		(&checkerrors.Service{Sources: checkErrors, Exchange: r.exchange}).Feature(),
 		{Snapshot: func() feature.Snapshot { return r.overloadedParts() }},
 		r.demand.Feature(),

@@ -152,7 +152,7 @@ const snapshotCheckInterval = 10 * time.Second
 
 func (r *storage) openRaft() (err error) {
 	err = r.region.Open(state.Options{
-		Dir: r.dir.Raft(), Clock: r.clock.Now, Logger: r.log, Registerer: r.metrics,
+		Dir: r.dir.Raft(), Clock: r.clock.Now, Running: &r.running, Logger: r.log, Registerer: r.metrics,
 		SnapshotThreshold: r.cfg.Raft.SnapshotThreshold, SnapshotInterval: snapshotCheckInterval, TrailingLogs: r.cfg.Raft.SnapshotThreshold,
 		Bootstrap: r.founding != nil && !r.founding.Restored, BeforeWrite: r.beforeWrite,
 	}, r.port.Listener(port.Raft))

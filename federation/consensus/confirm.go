@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// pausedAfter is the gap between two rounds of [Region.KeepConfirming] from which the process counts as paused.
-	pausedAfter = 2 * time.Second
+	// maxPause is how long the process may be paused between two rounds of [Region.KeepConfirming] without having to catch up.
+	maxPause = 1500 * time.Millisecond
 	// firstConfirmEvery is the interval of the rounds until the first confirmation, for which a starting replica waits.
 	firstConfirmEvery = 20 * time.Millisecond
 )
@@ -30,22 +30,24 @@ func (r *Region) Confirmed() time.Time {
 // follower each time that it reaches a commit index which the leader has returned to [Region.Announce].
 func (r *Region) KeepConfirming(ctx context.Context, catchUp func(context.Context) error) error {
 	var (
-		caughtUp  bool
-		awaited   progress // the commit index that the follower has to reach next
-		lastRound time.Time
+		caughtUp bool
+		awaited  progress // the commit index that the follower has to reach next
+		paused   time.Duration
 	)
+	clock := wait.ClockOf(ctx)
+	defer clock.Watch(wait.IdleStep)()
 	for every := firstConfirmEvery; wait.Poll(ctx, every); {
 		now := time.Now()
 		_, led := r.Leader()
-		caughtUp = caughtUp && led && now.Sub(lastRound) < pausedAfter
-		lastRound = now
+		before := paused
+		paused = clock.Paused()
+		caughtUp = caughtUp && led && paused-before < maxPause
 		switch {
 		case !led:
 		case !caughtUp:
 			if caughtUp = catchUp(ctx) == nil; caughtUp {
 				r.confirm(now)
 			}
-			lastRound = time.Now()
 			every = AnnounceEvery
 		case r.IsLeader():
 			r.confirm(now)

@@ -13,9 +13,7 @@ import (
 )
 
 const (
-	// pauseTick is the interval of heartbeats, so the two share their wake-ups.
-	pauseTick = 200 * time.Millisecond
-	// minPause is how late a tick must be to count. A busy machine causes shorter delays, which no timeout notices.
+	// minPause is how long a pause must be to be reported. A busy machine causes shorter delays, which no timeout notices.
 	minPause    = 500 * time.Millisecond
 	pauseWindow = time.Minute
 	// A replica looks every pollEvery whether to store its summary, and does so at most every storeEvery.
@@ -28,41 +26,39 @@ type pause struct {
 	length time.Duration
 }
 
-// PauseDetector measures how late its ticks are. The zero value is ready, and safe for concurrent use.
-type PauseDetector struct {
-	mu   sync.Mutex
-	last time.Time
+// pauseLog remembers the recent pauses of a replica's clock. It is safe for concurrent use.
+type pauseLog struct {
+	clock *wait.Clock
+
+	mu sync.Mutex
 	// pauses are those of the window, which limits their number. The oldest comes first.
 	pauses []pause
 	// since is when the window last had none.
 	since time.Time
 }
 
-// Feature returns the loops of a replica, and the finding.
-func (d *PauseDetector) Feature(self catalog.Replica, raft feature.Raft, log *slog.Logger) feature.Feature {
-	measure := func(ctx context.Context) error {
-		for d.Tick(time.Now()); wait.Poll(ctx, pauseTick); {
-			d.Tick(time.Now())
-		}
-		return nil
-	}
-	store := func(ctx context.Context) error {
+// PauseFeature returns the loop of a replica that watches its clock, and the finding.
+func PauseFeature(clock *wait.Clock, self catalog.Replica, raft feature.Raft, log *slog.Logger) feature.Feature {
+	d := &pauseLog{clock: clock}
+	run := func(ctx context.Context) error {
+		clock.OnPause(func(length time.Duration) { d.add(pause{time.Now(), length}) })
+		defer clock.Watch(wait.IdleStep)()
 		d.store(ctx, catalog.ObjectKey{Kind: PausesKind, Name: self.Region + "/" + self.Name}, raft, log)
 		return nil
 	}
 	return feature.Feature{
-		Run:      []func(context.Context) error{measure, store},
-		Snapshot: func() feature.Snapshot { return d.Summary(time.Now()) },
+		Run:      []func(context.Context) error{run},
+		Snapshot: func() feature.Snapshot { return d.summary(time.Now()) },
 	}
 }
 
 // store keeps the replica's object current until ctx ends.
-func (d *PauseDetector) store(ctx context.Context, key catalog.ObjectKey, raft feature.Raft, log *slog.Logger) {
+func (d *pauseLog) store(ctx context.Context, key catalog.ObjectKey, raft feature.Raft, log *slog.Logger) {
 	failures := feature.ErrorLog{Log: log, Message: "could not tell other replicas whether this one is being paused; trying again", Every: pauseWindow}
 	var stored time.Time
 	for wait.Poll(ctx, pollEvery) {
 		var err error
-		switch s := d.Summary(time.Now()); {
+		switch s := d.summary(time.Now()); {
 		case s.severity(time.Now()) != feature.Warning:
 			err = feature.WriteIfChanged(ctx, raft, key, nil)
 		case time.Since(stored) >= storeEvery:
@@ -74,36 +70,32 @@ func (d *PauseDetector) store(ctx context.Context, key catalog.ObjectKey, raft f
 	}
 }
 
-// Tick notes that the process runs.
-func (d *PauseDetector) Tick(now time.Time) {
+func (d *pauseLog) add(p pause) {
+	if p.length < minPause {
+		return
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pauses, d.since = d.upTo(now)
-	d.last = now
+	d.forget(p.end)
+	if len(d.pauses) == 0 {
+		d.since = p.end.Add(-p.length)
+	}
+	d.pauses = append(d.pauses, p)
 }
 
-// upTo returns the pauses of the window, including one that delays the next tick until now.
-func (d *PauseDetector) upTo(now time.Time) (pauses []pause, since time.Time) {
-	pauses = slices.DeleteFunc(slices.Clone(d.pauses), func(p pause) bool { return now.Sub(p.end) > pauseWindow })
-	since = d.since
-	if len(pauses) == 0 {
-		since = d.last
-	}
-	if late := now.Sub(d.last) - pauseTick; !d.last.IsZero() && late >= minPause {
-		pauses = append(pauses, pause{now, late})
-	}
-	return pauses, since
+func (d *pauseLog) forget(now time.Time) {
+	d.pauses = slices.DeleteFunc(d.pauses, func(p pause) bool { return now.Sub(p.end) > pauseWindow })
 }
 
-// Summary describes the pauses up to a time. After a pause, a waiting check can call it before the next tick.
-func (d *PauseDetector) Summary(now time.Time) (s Pauses) {
+func (d *pauseLog) summary(now time.Time) (s Pauses) {
+	d.clock.Now() // after a pause, a waiting check can get here before the clock's timer has fired
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	pauses, since := d.upTo(now)
-	for _, p := range pauses {
-		s.Since = since
+	d.forget(now)
+	for _, p := range d.pauses {
+		s.Since = d.since
 		s.Last = p.end
-		s.Period = p.end.Sub(pauses[0].end) + pauses[0].length
+		s.Period = p.end.Sub(d.pauses[0].end) + d.pauses[0].length
 		s.Count++
 		s.Total += p.length
 		s.Longest = max(s.Longest, p.length)

@@ -2,7 +2,11 @@ package selfcheck
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 func TestSeverityOfPauses(t *testing.T) {
@@ -23,22 +27,15 @@ func TestSeverityOfPauses(t *testing.T) {
 		"many, a while ago":           {times: 100, length: 3 * s, after: 30 * s},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var d PauseDetector
-			now := time.Unix(1e9, 0)
-			run := func(length time.Duration) {
-				for range length / pauseTick {
-					now = now.Add(pauseTick)
-					d.Tick(now)
-				}
-			}
-			run(s)
-			began := now
+			d := pauseLog{clock: new(wait.Clock)}
+			began := time.Unix(1e9, 0)
+			now := began
 			for range c.times {
-				now = now.Add(c.length)
-				run(s)
+				d.add(pause{now.Add(c.length), c.length})
+				now = now.Add(c.length + s)
 			}
-			run(c.after)
-			found := d.Summary(now)
+			now = now.Add(c.after)
+			found := d.summary(now)
 			if got := found.severity(now); got != c.want || c.want != "" && !found.Since.Equal(began) {
 				t.Errorf("expected %q since %v, found %q for %+v", c.want, began, got, found)
 			}
@@ -46,13 +43,18 @@ func TestSeverityOfPauses(t *testing.T) {
 	}
 }
 
-func TestSummaryHasAPauseBeforeTheNextTick(t *testing.T) {
-	var d PauseDetector
-	began := time.Unix(1e9, 0)
-	d.Tick(began)
-	now := began.Add(5*time.Second + pauseTick)
-	want := Pauses{Since: began, Last: now, Period: 5 * time.Second, Count: 1, Total: 5 * time.Second, Longest: 5 * time.Second}
-	if got := d.Summary(now); got != want {
-		t.Errorf("expected %+v, found %+v", want, got)
-	}
+func TestSummaryHasAPauseBeforeTheClocksTimerFires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var skipped time.Duration
+		clock := &wait.Clock{Source: func() time.Time { return time.Now().Add(skipped) }}
+		f := PauseFeature(clock, catalog.Replica{}, nil, nil)
+		go func() { _ = f.Run[0](t.Context()) }()
+		synctest.Wait()
+		skipped = 5*time.Second + wait.IdleStep
+		now := time.Now()
+		want := Pauses{Since: now.Add(-5 * time.Second), Last: now, Period: 5 * time.Second, Count: 1, Total: 5 * time.Second, Longest: 5 * time.Second}
+		if got := f.Snapshot(); got != want {
+			t.Errorf("expected %+v, found %+v", want, got)
+		}
+	})
 }

@@ -20,8 +20,6 @@ const (
 	hungAfter, maxHungAfter = 5 * time.Second, time.Minute
 	// slowWrite is the latency from which a disk is reported as slow.
 	slowWrite = time.Second
-	// watchEvery is how often a pending write is looked at.
-	watchEvery = 100 * time.Millisecond
 )
 
 // diskWatch measures Raft's writes, and detects a disk that hangs.
@@ -33,23 +31,21 @@ const (
 // A disk that is slow must not count as hung at every write. If all voters have such a disk, no leader
 // would last. The limit therefore grows with the usual latency, which one long write does not change.
 //
-// A write also takes long if the process gets no CPU. The watch's own timer is then late too, and that time is not
-// held against the disk.
+// A write also takes long if the process gets no CPU, so only running time is held against the disk.
 type diskWatch struct {
 	// observe receives the duration of each write.
 	observe func(time.Duration)
 	// changed is called when the disk begins or ceases to hang. It must not block, or call the diskWatch.
 	changed     func(hung bool)
 	beforeWrite func() // nil except in tests
-	now         func() time.Time
+	clock       *wait.Clock
 
 	mu      sync.Mutex
 	pending int // the writes in progress
-	// lastProgress is when the last write ended, or when a write began on the idle disk, plus the pauses since then.
-	lastProgress time.Time
-	// alarm runs while writes are pending, and should fire at due.
+	// lastProgress is when the last write ended, or when a write began on the idle disk.
+	lastProgress time.Duration
+	// alarm runs while writes are pending.
 	alarm *time.Timer
-	due   time.Time
 	// recent holds how long the disk took for each of the last writes, without their wait for each other.
 	recent [8]time.Duration
 	next   int // the index in recent to overwrite next
@@ -58,14 +54,15 @@ type diskWatch struct {
 	hung chan struct{}
 }
 
-func newDiskWatch(observe func(time.Duration), changed func(hung bool)) *diskWatch {
-	w := &diskWatch{observe: observe, changed: changed, now: time.Now, hung: make(chan struct{})}
+func newDiskWatch(clock *wait.Clock, observe func(time.Duration), changed func(hung bool)) *diskWatch {
+	w := &diskWatch{observe: observe, changed: changed, clock: clock, hung: make(chan struct{})}
 	w.alarm = time.AfterFunc(maxHungAfter, w.raiseAlarm)
 	w.alarm.Stop()
 	return w
 }
 
 func (w *diskWatch) measure(write func() error) error {
+	defer w.clock.Watch(wait.IdleStep)()
 	began := time.Now()
 	w.begin()
 	defer func() {
@@ -83,19 +80,14 @@ func (w *diskWatch) begin() {
 	defer w.mu.Unlock()
 	w.pending++
 	if w.pending == 1 {
-		w.lastProgress = w.now()
-		w.setAlarm()
+		w.lastProgress = w.clock.Now()
+		w.alarm.Reset(hungAfter)
 	}
-}
-
-func (w *diskWatch) setAlarm() {
-	w.due = w.now().Add(watchEvery)
-	w.alarm.Reset(watchEvery)
 }
 
 // waited returns how long the process has run since the disk last made progress. The caller holds the lock.
 func (w *diskWatch) waited() time.Duration {
-	return wait.Earliest(w.now(), w.due).Sub(w.lastProgress)
+	return w.clock.Now() - w.lastProgress
 }
 
 func (w *diskWatch) end() {
@@ -103,11 +95,11 @@ func (w *diskWatch) end() {
 	defer w.mu.Unlock()
 	w.recent[w.next] = w.waited()
 	w.next = (w.next + 1) % len(w.recent)
-	w.lastProgress = w.now()
+	w.lastProgress = w.clock.Now()
 	w.pending--
 	w.alarm.Stop()
 	if w.pending > 0 {
-		w.setAlarm()
+		w.alarm.Reset(hungAfter)
 	}
 	if w.isHung {
 		w.isHung = false
@@ -119,13 +111,11 @@ func (w *diskWatch) end() {
 func (w *diskWatch) raiseAlarm() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.pending == 0 {
-		return // the write has ended since the timer fired
+	if w.pending == 0 || w.isHung {
+		return // the state has changed since the timer fired
 	}
-	waited := w.waited()
-	w.lastProgress = w.now().Add(-waited)
-	w.setAlarm()
-	if w.isHung || waited < w.limit() {
+	if left := w.limit() - w.waited(); left > 0 {
+		w.alarm.Reset(left)
 		return
 	}
 	w.isHung = true

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // The leader's disk hangs, with or without a pending write (busy). Another of the three voters must commit within ten seconds.
@@ -177,8 +179,8 @@ func TestDiskWatchIgnoresPausesOfTheProcess(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var paused atomic.Int64
 				var hung atomic.Bool
-				w := newDiskWatch(func(time.Duration) {}, func(bool) { hung.Store(true) })
-				w.now = func() time.Time { return time.Now().Add(time.Duration(paused.Load())) }
+				clock := &wait.Clock{Source: func() time.Time { return time.Now().Add(time.Duration(paused.Load())) }}
+				w := newDiskWatch(clock, func(time.Duration) {}, func(bool) { hung.Store(true) })
 				for range 2 {
 					_ = w.measure(func() error {
 						paused.Add(int64(tt.pause))

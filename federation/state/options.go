@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // Timing holds Raft's timeouts. With the defaults of the zero value, a failed leader is
@@ -56,6 +58,9 @@ type Options struct {
 	// OnHalt is called once, if the log holds something this build cannot run. The
 	// replica has then stopped taking part in Raft.
 	OnHalt func(error)
+
+	// Running is the replica's clock of running time. It is optional.
+	Running *wait.Clock
 
 	// BeforeWrite, if set, is called before each write of Raft to the disk. Tests use it to delay them.
 	BeforeWrite func()

@@ -7,8 +7,12 @@ import (
 	"time"
 )
 
-// slack is how late the clock's timer may fire on a machine that is not starved.
-const slack = 10 * time.Millisecond
+const (
+	// IdleStep is the step with which a replica always watches its clock, so a further watcher with this step costs nothing.
+	IdleStep = 200 * time.Millisecond
+	// slack is how late the clock's timer may fire on a machine that is not starved.
+	slack = 10 * time.Millisecond
+)
 
 // Clock measures the time in which this process runs. Use it for every silence or timeout that is held against someone else.
 //
@@ -19,7 +23,7 @@ const slack = 10 * time.Millisecond
 //
 // A replica has one Clock, which its contexts carry. The zero value is ready to use, and safe for concurrent use.
 type Clock struct {
-	// Source replaces time.Now. A test makes it jump to simulate a pause.
+	// Source replaces time.Now. A test makes it jump or stand still to simulate a pause.
 	Source func() time.Time
 
 	// origin is the instant from which the timer and [Poll] count their intervals, so that they wake up together.

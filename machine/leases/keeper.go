@@ -106,23 +106,27 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 		})
 		running.Go(func() { k.followTokens(ctx, t) })
 	})
-	var sweep, paused <-chan time.Time
+	clock := wait.ClockOf(ctx)
+	defer clock.Watch(wait.IdleStep)()
+	var sweep, batch <-chan time.Time
+	var paused time.Duration // the clock's total at the last sweep
+	inUse := false
 	size := 0 // of the table at the last update
 	for {
 		var updates []source.Update
 		var endpoints int
 		k.mu.Lock()
-		if paused == nil && len(t.changedServices) > 0 {
+		if batch == nil && len(t.changedServices) > 0 {
 			updates, endpoints = t.updates(time.Now())
-			paused = time.After(batchPause(endpoints, max(t.size-size, 0)))
+			batch = time.After(batchPause(endpoints, max(t.size-size, 0)))
 			size = t.size
 		}
 		t.report()
 		stop, targets := t.probes()
-		inUse := len(t.services)+len(t.clients) > 0
 		if !inUse {
-			t.swept = time.Time{} // the time without sweeps is no pause
+			paused = clock.Paused()
 		}
+		inUse = len(t.services)+len(t.clients) > 0
 		k.mu.Unlock()
 		for _, u := range updates {
 			out(u)
@@ -139,8 +143,8 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 		case <-ctx.Done():
 			return nil
 		case <-k.wake:
-		case <-paused:
-			paused = nil
+		case <-batch:
+			batch = nil
 		case <-watch.Changed():
 			changes := watch.Take()
 			k.change(func(now time.Time) { k.follow(t, changes, now) })
@@ -148,7 +152,11 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 			sweep = nil
 			hasLeader := k.HasLeader()
 			replicas := k.addresses(k.Self.Cluster)
-			k.change(func(now time.Time) { t.sweep(now, hasLeader, replicas) })
+			k.change(func(now time.Time) {
+				before := paused
+				paused = clock.Paused()
+				t.sweep(now, paused-before, hasLeader, replicas)
+			})
 		}
 	}
 }

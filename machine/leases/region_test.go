@@ -29,6 +29,7 @@ type region struct {
 	declared, sets map[catalog.ServiceName]*catalog.EndpointSet
 	last           source.Update
 	noLeader       bool
+	paused         time.Duration // until the next sweep
 	machines       []*machine
 	probing        map[probe.Key]bool
 	// dead are the addresses whose probes fail.
@@ -122,7 +123,8 @@ func (r *region) pass(d time.Duration) {
 				m.renew(r.now)
 			}
 		}
-		r.table.sweep(r.now, !r.noLeader, nil)
+		r.table.sweep(r.now, r.paused, !r.noLeader, nil)
+		r.paused = 0
 		for key := range r.probing {
 			endpoint := netip.MustParseAddrPort(key.Endpoint)
 			r.table.probed(lease.Key{Service: key.Set.Service, Endpoint: endpoint}, !r.dead[endpoint.Addr()], r.now)

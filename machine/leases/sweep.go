@@ -4,29 +4,29 @@ import (
 	"slices"
 	"time"
 
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/machine/lease"
 )
 
 const (
-	// sweepEvery is how often the clients are looked at. A gap of pauseAfter means that the process was paused or starved.
+	// sweepEvery is how often the clients are looked at. A pause of maxPause between two sweeps is a sign of a fault.
 	sweepEvery = 250 * time.Millisecond
-	pauseAfter = time.Second
+	maxPause   = time.Second - wait.IdleStep
 	// reviewEvery is how often refused registrations, held leases and unpublished changes are looked at.
 	reviewEvery = time.Second
 	// dismissAfter is how long a silent client keeps its connection, if its leases have not ended.
 	dismissAfter = time.Minute
 )
 
-// sweep applies the passing of time. replicas are the current addresses of the region.
+// sweep applies the passing of time. paused is how long the process has not run since the last sweep, and replicas are the current
+// addresses of the region.
 //
 // Silence must end the lease of a dead machine within seconds, but a fault near the replica must not empty a service. Three
 // signs point to such a fault: this process was paused and could not read renewals, it has no Raft leader and may be cut
 // off, or many machines fell silent together. Overdue leases are then held and probed. All clients are counted before any
 // is judged, because the first machines of a partition would otherwise expire as single failures. The suspicion outlasts
 // its last sign by faultLasts, so that the machines have time to reconnect.
-func (t *table) sweep(now time.Time, hasLeader bool, replicas []string) {
-	wasPaused := !t.swept.IsZero() && now.Sub(t.swept) >= pauseAfter
-	t.swept = now
+func (t *table) sweep(now time.Time, paused time.Duration, hasLeader bool, replicas []string) {
 	t.hasLeader = hasLeader
 	review := now.Sub(t.reviewed) >= reviewEvery
 	var overdue []*client
@@ -38,7 +38,7 @@ func (t *table) sweep(now time.Time, hasLeader bool, replicas []string) {
 		}
 	}
 	hearsMachines := len(overdue) < len(t.clients)
-	if many := t.noteSilence(overdue, now); many || wasPaused || !hasLeader {
+	if many := t.noteSilence(overdue, now); many || paused >= maxPause || !hasLeader {
 		t.faultUntil = now.Add(faultLasts)
 	}
 	for _, c := range overdue {

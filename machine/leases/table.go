@@ -35,9 +35,9 @@ type table struct {
 	// complete is true once the table has adopted everything that Raft had at the start of the term.
 	complete  bool
 	hasLeader bool
-	// swept and reviewed are the times of the last sweep, and of the last one that looked at held leases.
-	swept, reviewed time.Time
-	faultUntil      time.Time
+	// reviewed is the time of the last sweep that looked at held leases.
+	reviewed   time.Time
+	faultUntil time.Time
 
 	// sets is what the publisher was last told, ordered by service.
 	sets []*catalog.EndpointSet

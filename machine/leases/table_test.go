@@ -88,6 +88,7 @@ func TestAFaultKeepsTheEndpointsAndProbesDecide(t *testing.T) {
 		"the owner changes": func(r *region, _ []*machine) { r.changeOwner() },
 		"the process was paused": func(r *region, all []*machine) {
 			r.now = r.now.Add(time.Minute)
+			r.paused = time.Minute
 			silence(all[:1])
 			for _, m := range all[1:] {
 				m.renew(r.now)

@@ -23,9 +23,6 @@ const (
 	downAfter   = 2 * time.Second
 	// upAfter is the number of successes in a row after which a target is used again.
 	upAfter = 3
-	// maxExcused limits the timeouts in a row that pauses of this process excuse. Without a limit, a
-	// replica that is always short of CPU would never notice a dead gateway.
-	maxExcused = 10
 )
 
 // outcome is the result of one probe.
@@ -35,8 +32,6 @@ const (
 	succeeded outcome = iota
 	draining
 	failed
-	// paused is a timeout during which this process was paused.
-	paused
 )
 
 // health is the state of a gateway or of a path through it. A path is never draining.
@@ -48,8 +43,8 @@ type health struct {
 	// drained is set if the last answer said that the gateway is draining.
 	drained bool
 
-	successes, failures, excused int
-	failingFor                   time.Duration
+	successes, failures int
+	failingFor          time.Duration
 }
 
 // fold returns the health after a probe that took the given time.
@@ -63,9 +58,6 @@ func (h health) fold(o outcome, took time.Duration) health {
 			next.state = catalog.GatewayReady
 		}
 		return next
-	case o == paused && h.excused < maxExcused:
-		h.excused++
-		return h
 	}
 	h.successes = 0
 	h.failures = min(h.failures+1, minFailures)
@@ -78,7 +70,7 @@ func (h health) fold(o outcome, took time.Duration) health {
 
 // changing reports whether the last probe contradicted the state, or there is no state yet.
 func (h health) changing() bool {
-	return h.state == "" || (h.state == catalog.GatewayReady) == (h.failures > 0 || h.excused > 0)
+	return h.state == "" || (h.state == catalog.GatewayReady) == (h.failures > 0)
 }
 
 // pathInterval returns the interval between the probes of a steady path, if there are so many paths.

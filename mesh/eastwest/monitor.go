@@ -31,7 +31,6 @@ type Monitor struct {
 	catalog Catalog
 	connect func(address, spiffeID string) Client
 	log     *slog.Logger
-	pauses  pauseDetector
 	running sync.WaitGroup
 
 	signalMu sync.Mutex
@@ -78,7 +77,7 @@ type pathChange struct {
 // NewMonitor returns a monitor that reports to the catalog. connect returns the client for a probe port.
 func NewMonitor(c Catalog, connect func(address, spiffeID string) Client, log *slog.Logger) *Monitor {
 	return &Monitor{
-		catalog: c, connect: connect, log: log, pauses: pauseDetector{clock: time.Now}, changed: make(chan struct{}),
+		catalog: c, connect: connect, log: log, changed: make(chan struct{}),
 		gateways: map[gatewayID]*gateway{}, paths: map[string]pathChange{},
 	}
 }
@@ -139,7 +138,6 @@ func (m *Monitor) reconcile(ctx context.Context, t *catalog.Topology) {
 			delete(m.gateways, id)
 		}
 	}
-	m.pauses.keepRunning(ctx, &m.running, len(wanted) > 0)
 	for id := range wanted {
 		if m.gateways[id] == nil {
 			address := netip.AddrPortFrom(id.address, catalog.GatewayProbePort)

@@ -14,19 +14,18 @@ import (
 )
 
 func TestHysteresis(t *testing.T) {
-	// + success, - refusal, t timeout, p timeout during a pause, d draining
-	outcomes := map[rune]outcome{'+': succeeded, '-': failed, 't': failed, 'p': paused, 'd': draining}
+	// + success, - refusal, t timeout, d draining
+	outcomes := map[rune]outcome{'+': succeeded, '-': failed, 't': failed, 'd': draining}
 	for probes, want := range map[string]catalog.GatewayState{
 		"---": "", "+": "ready", "----": "unreachable", "----+": "ready",
 		"+---": "ready", "+----": "unreachable", "+t": "ready", "+tt": "unreachable", "+t+t+---+t": "ready",
 		"+tt++": "unreachable", "+tt+++": "ready", "+tt++-++": "unreachable",
 		"+d": "draining", "+ttd": "draining", "+d++": "draining", "+d+++": "ready", "+d---": "draining", "+d----": "unreachable",
-		"+tpppppppppp": "ready", "+pppppppppppp": "unreachable", "+ppppppppp+ppppppppp": "ready",
 	} {
 		var h health
 		for _, p := range probes {
 			took := time.Millisecond
-			if p == 't' || p == 'p' {
+			if p == 't' {
 				took = probeTimeout
 			}
 			h = h.fold(outcomes[p], took)
@@ -104,8 +103,10 @@ func TestWhatIsNotTheFaultOfAPathDoesNotTakeItDown(t *testing.T) {
 		g := named("g", 1)
 		w.connect(g)
 		starved := func(ctx context.Context) error {
-			w.locked(func() { w.clockAhead += time.Second })
-			return hangs(ctx)
+			w.pausedAt.CompareAndSwap(nil, new(time.Now()))
+			defer w.pausedAt.Store(nil)
+			wait.For(ctx, 3*time.Second)
+			return ctx.Err()
 		}
 		for name, both := range map[string][2]behavior{
 			"one remote gateway refuses": {answers, everyOther(refuses)},

@@ -25,11 +25,12 @@ type result struct {
 
 // probe runs one probe. It returns false if the result says nothing about the target.
 func (m *Monitor) probe(ctx context.Context, timeout time.Duration, try func(context.Context) error) (r result, conclusive bool) {
-	limited, cancel := context.WithTimeout(ctx, timeout)
+	limited, cancel := wait.WithRunningTimeout(ctx, timeout, context.DeadlineExceeded)
 	defer cancel()
-	start := m.pauses.clock()
+	clock := wait.ClockOf(ctx)
+	start := clock.Now()
 	err := try(limited)
-	r = result{outcome: failed, took: min(m.pauses.clock().Sub(start), timeout), err: err}
+	r = result{outcome: failed, took: min(clock.Now()-start, timeout), err: err}
 	switch {
 	case err == nil:
 		r.outcome = succeeded
@@ -37,9 +38,6 @@ func (m *Monitor) probe(ctx context.Context, timeout time.Duration, try func(con
 		r.outcome, r.err = draining, nil
 	case limited.Err() != nil || errors.Is(err, context.DeadlineExceeded):
 		r.took, r.err = timeout, fmt.Errorf("no answer in %v", timeout.Round(time.Millisecond))
-		if m.pauses.pausedSince(start) {
-			r.outcome = paused
-		}
 	}
 	return r, ctx.Err() == nil && !interfaces.IsLocalError(err)
 }

@@ -1,6 +1,7 @@
 package eastwest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -51,20 +53,20 @@ type world struct {
 	ready, path map[string]behavior // by address; a gateway answers unless it is listed
 	streams     []catalog.Gateway
 	balancer    []string // nil stands for unknown
-	clockAhead  time.Duration
+
+	// pausedAt stops the clock of running time.
+	pausedAt atomic.Pointer[time.Time]
 }
 
 func inWorld(t *testing.T, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(new(wait.Clock).In(t.Context()))
+		var clock wait.Clock
+		ctx, cancel := context.WithCancel(clock.In(t.Context()))
 		w := &world{t: t, ctx: ctx, catalog: catalog.New("west", "west"), state: state.NewState(), changed: make(chan struct{}, 1), ready: map[string]behavior{}, path: map[string]behavior{}}
 		defer w.running.Wait()
 		defer cancel()
 		w.monitor = NewMonitor(w.catalog, func(address, _ string) Client { return fakeClient{w, strings.TrimSuffix(address, ":7446")} }, w.logger())
-		w.monitor.pauses.clock = func() (now time.Time) {
-			w.locked(func() { now = time.Now().Add(w.clockAhead) })
-			return now
-		}
+		clock.Source = func() time.Time { return *cmp.Or(w.pausedAt.Load(), new(time.Now())) }
 		must.OK(w.t, w.Write(ctx, &state.Found{TrustDomain: "x", Region: "west", Epoch: 1, Founder: "f", Authority: true, Replica: catalog.Replica{
 			Name: "a", Region: "west", Cluster: "west-1", DiskID: "d", PeerAddress: "127.0.0.1:1", Recipient: "age1", PublicKey: []byte("k"), MinProtocol: 1, MaxProtocol: state.Protocol,
 		}}))
