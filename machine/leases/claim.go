@@ -51,6 +51,9 @@ func (t *table) claim(c *client, r lease.Registration, now time.Time) *lease.Ref
 		t.forgetEmpty(s)
 		return &lease.Refusal{Key: key, Reason: err.Error()}
 	}
+	if r.Health.Available() {
+		next.provingSince = now
+	}
 	t.put(next, now)
 	c.entries = append(c.leases(), next)
 	return nil
@@ -163,13 +166,13 @@ func (t *table) put(e *entry, now time.Time) {
 		}
 		old.ended = true
 		old.published = true
-		t.changedProbes[old] = struct{}{}
 		t.tell(old.client)
 	}
 	if s.size == 0 && !s.declared.exists {
 		s.ports = e.Ports
 	}
 	s.entries[e.endpoint] = e
+	t.reprobe(e)
 	delete(t.losses, s.name)
 	t.count(e, 1)
 	t.touch(e, now)

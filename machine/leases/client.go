@@ -35,8 +35,8 @@ type client struct {
 	entries, leaving []*entry
 	refused          []lease.Refusal
 	waiting          []Waiting
-	// isHeld is true if any of its leases was held since its last renewal.
-	isHeld bool
+	// wasOverdue is true if its leases may be doubted or held.
+	wasOverdue bool
 	// result is the last report about its update. greeted is when it last got the time of its next
 	// renewal, and replicas are the addresses that it knows.
 	result   lease.Report
@@ -106,7 +106,7 @@ func (c *client) process() process { return process{c.origin, c.instance} }
 // succeed moves the leases of a process to its new connection. The earlier one must not act on its outdated update again.
 func (t *table) succeed(earlier, c *client) {
 	c.entries = slices.Clone(earlier.leases())
-	c.isHeld = earlier.isHeld
+	c.wasOverdue = earlier.wasOverdue
 	for _, e := range c.entries {
 		e.client = c
 	}
@@ -139,6 +139,7 @@ func (t *table) dismiss(c *client, last lease.Report, now time.Time) {
 // disconnect notes the end of a client's connection. Its leases last a little longer.
 func (t *table) disconnect(c *client, now time.Time) {
 	c.closed = now
+	t.doubt(c)
 	if len(c.leases()) == 0 {
 		t.dismiss(c, goodbye("the connection ended"), now)
 	}

@@ -122,7 +122,7 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 			size = t.size
 		}
 		t.report()
-		stop, targets := t.probes()
+		stop, targets, known := t.probes()
 		if !inUse {
 			paused = clock.Paused()
 		}
@@ -133,7 +133,7 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 		}
 		if len(stop) > 0 {
 			prober.Update(stop, nil, nil)
-			prober.Update(nil, targets, func(probe.Key) catalog.Health { return catalog.Healthy })
+			prober.Update(nil, targets, func(key probe.Key) catalog.Health { return known[key] })
 		}
 		if inUse && sweep == nil {
 			start()
@@ -269,9 +269,10 @@ func (k *Keeper) complete(ctx context.Context, t *table) {
 
 func (k *Keeper) newProber(t *table) *probe.Prober {
 	return probe.New(probe.Options{
-		Once: k.Probe,
-		Log:  k.Log,
-		Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		Once:    k.Probe,
+		Lenient: true,
+		Log:     k.Log,
+		Rand:    rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		Flip: func(f probe.Flip) {
 			endpoint, _ := netip.ParseAddrPort(f.Endpoint) // table.probes wrote it
 			key := lease.Key{Service: f.Set.Service, Endpoint: endpoint}

@@ -90,7 +90,7 @@ func (r *region) settle() {
 			r.table.observe(s, r.now)
 		}
 	}
-	stop, start := r.table.probes()
+	stop, start, _ := r.table.probes()
 	for _, key := range stop {
 		delete(r.probing, key)
 	}

@@ -57,8 +57,8 @@ func (t *table) sweep(now time.Time, paused time.Duration, hasLeader bool, repli
 
 // attend does what is due for a client that renews its leases.
 func (t *table) attend(c *client, review bool, replicas []string, now time.Time) {
-	if c.isHeld {
-		c.isHeld = false
+	if c.wasOverdue {
+		c.wasOverdue = false
 		for _, e := range c.leases() {
 			t.resume(e, now)
 		}
@@ -117,6 +117,7 @@ func (s *service) machines() int {
 }
 
 func (t *table) judgeOverdue(c *client, now time.Time) {
+	t.doubt(c)
 	known := c.contact(now)
 	undecided := false
 	for _, e := range c.leases() {
@@ -127,7 +128,6 @@ func (t *table) judgeOverdue(c *client, now time.Time) {
 		case keep:
 			undecided = true
 		case hold:
-			c.isHeld = true
 			t.hold(e, now)
 		case end:
 			t.end(e, expired, now)
@@ -139,13 +139,16 @@ func (t *table) judgeOverdue(c *client, now time.Time) {
 	}
 }
 
-// reviewHeld ends the held leases of a service that no machine will come back for.
+// reviewHeld ends the held leases of a service that no machine will come back for, and the proofs that have had their time.
 func (t *table) reviewHeld(s *service, hearsMachines bool, now time.Time) {
 	known := heldLease{othersServe: s.declared.serves, othersAreSure: s.declared.serves, hearsMachines: hearsMachines, hasLeader: t.hasLeader}
 	var held []*entry
 	for _, e := range s.entries {
 		if e.ended {
 			continue
+		}
+		if !e.provingSince.IsZero() && now.Sub(e.provingSince) >= proveWithin {
+			t.endProof(e)
 		}
 		if e.health().Available() {
 			known.othersServe = true

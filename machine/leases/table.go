@@ -43,7 +43,7 @@ type table struct {
 	sets []*catalog.EndpointSet
 	// These are waiting to be passed on: to the publisher, to the prober, and to the clients.
 	changedServices map[*service]struct{}
-	changedProbes   map[*entry]struct{}
+	changedProbes   map[lease.Key]struct{}
 	changedClients  map[*client]struct{}
 }
 
@@ -63,7 +63,7 @@ func newTable(cluster string, published func(catalog.ServiceName) (catalog.Backe
 		machines:        map[string]int{},
 		hasLeader:       true,
 		changedServices: map[*service]struct{}{},
-		changedProbes:   map[*entry]struct{}{},
+		changedProbes:   map[lease.Key]struct{}{},
 		changedClients:  map[*client]struct{}{},
 	}
 }
@@ -108,7 +108,12 @@ type entry struct {
 	client *client
 	// heldSince and failingSince are zero unless the lease is held, and its probes fail.
 	heldSince, failingSince time.Time
-	ended                   bool
+	// provingSince is zero unless the endpoint is new, and is probed. isProven is true once it has answered.
+	provingSince time.Time
+	isProven     bool
+	// isDoubted is true if it is proven, and its client is overdue.
+	isDoubted bool
+	ended     bool
 	// published is true if the catalog has the endpoint as it is here. For an ended lease, clients no longer get it.
 	published bool
 }
@@ -209,7 +214,7 @@ func (t *table) end(e *entry, reason string, now time.Time) {
 	}
 	t.count(e, -1)
 	e.ended = true
-	t.changedProbes[e] = struct{}{}
+	t.reprobe(e)
 	t.touch(e, now)
 	t.counts.ended[reason]++
 	if t.crashed != nil && (reason == expired || reason == withdrawn && e.client.hasCrashed(e.Service)) {
@@ -223,16 +228,17 @@ func (t *table) end(e *entry, reason string, now time.Time) {
 func (t *table) hold(e *entry, now time.Time) {
 	if !e.isHeld() {
 		e.heldSince = now
-		t.changedProbes[e] = struct{}{}
+		t.reprobe(e)
 	}
 }
 
-// resume makes a held lease an ordinary one again.
+// resume makes a held or doubted lease an ordinary one again.
 func (t *table) resume(e *entry, now time.Time) {
-	if e.isHeld() {
+	if e.isHeld() || e.isDoubted {
+		e.isDoubted = false
 		t.setFailing(e, false, now)
 		e.heldSince = time.Time{}
-		t.changedProbes[e] = struct{}{}
+		t.reprobe(e)
 	}
 }
 
@@ -255,13 +261,6 @@ func (t *table) find(k lease.Key) *entry {
 		return s.entries[k.Endpoint]
 	}
 	return nil
-}
-
-// probed records that the probes of an endpoint have begun to fail, or to pass.
-func (t *table) probed(k lease.Key, passes bool, now time.Time) {
-	if e := t.find(k); e != nil && e.isHeld() && !e.ended {
-		t.setFailing(e, !passes, now)
-	}
 }
 
 // revoke ends the leases and the clients of a token.

@@ -40,6 +40,40 @@ func TestAMachineThatEndsIsWithdrawnWithinFiveSeconds(t *testing.T) {
 	r.expectEmpty()
 }
 
+func TestARefusalWithdrawsTheEndpointOfAnOverdueMachine(t *testing.T) {
+	r := newRegion(t)
+	r.dead[address(4)] = true // a firewall rejects the probes
+	all := r.fleet(4)
+	r.pass(time.Minute)
+	r.dead[address(1)] = true
+	r.kill(all[0])
+	r.kill(all[3])
+	r.pass(2 * sweepEvery)
+	r.expect("1! 2 3 4")
+	r.pass(reconnectWithin)
+	r.expect("2 3")
+
+	// The lease of an endpoint that still answers lasts as long as ever.
+	r.kill(all[1])
+	r.pass(reconnectWithin - sweepEvery)
+	r.expect("2 3")
+	r.pass(2 * sweepEvery)
+	r.expect("3")
+
+	// A renewal is better evidence than a probe.
+	all[2].renew(r.now)
+	all[2].silent = true
+	r.dead[address(3)] = true
+	r.pass(overdueAfter + sweepEvery)
+	r.expect("3!")
+	all[2].renew(r.now)
+	r.pass(sweepEvery)
+	r.expect("3")
+	if len(r.probing) > 0 {
+		t.Errorf("still probing %v", r.probing)
+	}
+}
+
 func TestRenewalsChangeNothing(t *testing.T) {
 	r := newRegion(t)
 	r.fleet(3)
@@ -148,6 +182,7 @@ func TestMachinesThatReturnNeedNoWrite(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		r.expectAccepted(r.connect(n, registration(n)))
 	}
+	r.pass(sweepEvery) // a new lease is probed until it has answered
 	if after := fmt.Sprint(r.sets[checkout]); after != before || len(r.probing) > 0 {
 		t.Errorf("the set changed from %s to %s, or is probed: %v", before, after, r.probing)
 	}

@@ -26,23 +26,26 @@ func TestAMachineThatDiesLeavesDNSWithinFiveSeconds(t *testing.T) {
 		machines = append(machines, &machine{Process: m.Launch("federator", run), ip: m.Address()})
 	}
 	w.answers(checkout, machines...)
-	leaves := func(fault string, cause func() error, remaining []*machine) {
+	leaves := func(fault string, limit time.Duration, cause func() error, remaining []*machine) {
 		t.Helper()
 		began := time.Now()
 		w.Must(cause())
 		w.answers(checkout, remaining...)
 		took := time.Since(began).Round(10 * time.Millisecond)
 		t.Logf("%s: out of every replica's DNS after %v", fault, took)
-		if took > 5*time.Second {
-			t.Errorf("%s: expected at most 5s", fault)
+		if took > limit {
+			t.Errorf("%s: expected at most %s", fault, limit)
 		}
 	}
 	for _, fault := range []string{"its link goes down", "its link goes down again"} {
-		leaves(fault, machines[0].Machine.Host().Freeze, machines[1:])
+		leaves(fault, 5*time.Second, machines[0].Machine.Host().Freeze, machines[1:])
 		w.Must(machines[0].Machine.Host().Thaw())
 		w.answers(checkout, machines...)
 	}
-	leaves("federator run is killed", machines[0].Cmd.Process.Kill, machines[1:])
+	for i := range 3 { // a refused probe withdraws the endpoint, 2 s before its lease ends
+		leaves("federator run is killed", 1500*time.Millisecond, machines[i].Cmd.Process.Kill, machines[i+1:])
+		time.Sleep(3 * time.Second) // the leases of machines that die together are held
+	}
 }
 
 func TestAnOutageOfAllReplicasWithdrawsNoEndpoint(t *testing.T) {
