@@ -24,6 +24,8 @@ const (
 	regionDeleted      rareState = "a region was deleted"
 	regionJoined       rareState = "a region joined"
 	clusterLost        rareState = "a cluster was lost"
+	zoneLost           rareState = "a zone of a large cluster was lost"
+	gridHidden         rareState = "only clients reached a large cluster"
 	clusterDeleted     rareState = "a cluster was deleted"
 	revivedAfterRewind rareState = "a region went back to data with a deleted object"
 	writeLost          rareState = "a write was lost and reported"
@@ -44,7 +46,7 @@ func rareStates() []rareState {
 	return []rareState{
 		tookOver, handedOver, regionDeleted, regionJoined, clusterLost, clusterDeleted, revivedAfterRewind, writeLost, drillRan,
 		progressRequired, answersRequired, machineRegistered, leaseHeld, rolloutFinished, rolloutAborted, abortOverruled, regionEvacuated,
-		failbackHeld, capacityExceeded,
+		failbackHeld, capacityExceeded, zoneLost, gridHidden,
 	}
 }
 

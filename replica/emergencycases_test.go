@@ -552,3 +552,24 @@ func TestLostCluster(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) { simulateClusters(t, []simLayout{{3, c.clusters}, {1, 1}}, c.play) })
 	}
 }
+
+// TestEmergencyCasesOfALargeCluster plays the faults of a simGrid, which only some seeds of TestEmergencies have.
+func TestEmergencyCasesOfALargeCluster(t *testing.T) {
+	suite.Long.Require(t)
+	t.Setenv("GOGC", "100")
+	for _, c := range []struct {
+		name     string
+		services int
+		play     func(f *simFederation)
+	}{
+		{"a zone is lost", 1000, func(f *simFederation) { f.loseZone("a", 0) }},
+		{"only clients reach it", 200, func(f *simFederation) { f.hideGrid(false) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			simulate(t, []int{1, 1}, func(f *simFederation) {
+				f.addGrid(f.node(1, 1), c.services)
+				c.play(f)
+			})
+		})
+	}
+}

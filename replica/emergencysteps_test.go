@@ -91,6 +91,9 @@ func drawPlan(seed uint64) (plan emergencyPlan) {
 	}
 	const untilDetected = 5000
 	switch {
+	case seed%8 == 0: // a large cluster multiplies the cost of a seed
+		add("add grid", 0)
+		add(choose(random.Int(), "lose zone", "lose zone", "hide grid"), 0)
 	case hasLarge && large.Clusters > 1 && random.IntN(2) == 0:
 		add("lose cluster", untilDetected)
 	case random.IntN(5) < 2: // a takeover and the deletion of a region are refused unless a region is cut off
@@ -164,6 +167,9 @@ func emergencyActions() []emergencyAction {
 	return []emergencyAction{
 		{"require progress", scripted, 0, func(e emergency) { e.requireProgress() }},
 		{"cut off", scripted, 0, func(e emergency) { e.split(allPackets, e.n.home.number) }},
+		{"add grid", scripted, 0, func(e emergency) { e.addGrid(e.n, choose(e.Choice, 200, 300, 400, 400, 1000)) }},
+		{"lose zone", scripted, 0, func(e emergency) { e.loseZone(choose(e.Choice, "a", "b", "c"), e.Other) }},
+		{"hide grid", scripted, 0, func(e emergency) { e.hideGrid(e.Choice%2 == 0) }},
 		{"save all", scripted, 0, func(e emergency) {
 			for _, region := range e.regions {
 				e.takeBackup(region.nodes[0])

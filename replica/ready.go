@@ -55,6 +55,9 @@ func (r *Replica) serveClients(ctx context.Context) error {
 	if !awaitStartup(ctx, hasTheRest) {
 		return nil
 	}
+	if r.beforeServing != nil {
+		r.beforeServing()
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		awaitStartup(ctx, func() bool { return !r.awaitsCluster() || time.Since(admitted) > startupWait }) // for the zones of pods

@@ -65,6 +65,8 @@ type launch struct {
 
 	wallClock   func() time.Time // the machine's clock
 	beforeWrite func()           // for tests: delays Raft's writes to the disk
+	// beforeServing is nil, except in tests that cannot open the ports of DNS and xDS.
+	beforeServing func()
 }
 
 func newLaunch(cfg Config) *launch {

@@ -35,7 +35,7 @@ import (
 // no xDS, so the tests read the catalog from which those answer.
 //
 // Region rN has the addresses 127.77.N.0/24: its replicas from .1, and the endpoints of shop/web from .201, .211 and so on for
-// each of its clusters. Machines that register themselves begin at .240.
+// each of its clusters. Machines that register themselves begin at .240. A [simGrid] has addresses from 127.128.N.0.
 type simFederation struct {
 	t           *testing.T
 	dir         string
@@ -47,6 +47,7 @@ type simFederation struct {
 	ledger      simLedger
 	deletions   simDeletions
 	machines    []*simMachine
+	grid        *simGrid // nil unless a cluster is large
 	rolloutEnds []rolloutEnd
 	reached     sync.Map // the keys are the rareStates of this run
 	logs        lockedBuffer
@@ -102,6 +103,8 @@ type simNode struct {
 	resumes bool
 	// clockError is how far the machine's wall clock is ahead.
 	clockError atomic.Int64
+	// servesClients is set from the moment at which the process would open its DNS and xDS ports.
+	servesClients atomic.Bool
 	// seenFailed has the failed endpoints that this process has stopped serving.
 	seenFailed map[netip.Addr]bool
 	// seenMachines has the machines that this process has served.
@@ -354,6 +357,8 @@ func (f *simFederation) start(n *simNode) {
 	l := newLaunch(cfg.WithDefaults())
 	l.wallClock = n.now
 	l.beforeWrite = n.disk.beforeWrite
+	n.servesClients.Store(false)
+	l.beforeServing = func() { n.servesClients.Store(true) }
 	n.host = f.network.Host(n.addr)
 	ctx, cancel := context.WithCancel(sockets.With(context.Background(), n.host))
 	r, err := l.open(ctx, slog.New(slog.NewTextHandler(&f.logs, nil)))
@@ -462,6 +467,11 @@ func (f *simFederation) close() {
 			for _, l := range cluster.listeners {
 				_ = l.Close()
 			}
+		}
+	}
+	if f.grid != nil {
+		for _, l := range f.grid.listeners {
+			_ = l.Close()
 		}
 	}
 	time.Sleep(time.Minute) // memberlist's probes and gRPC's dials end by their timeouts

@@ -154,7 +154,7 @@ func (f *simFederation) unsettledTraffic() error {
 	members := f.members(authority)
 	for _, region := range members {
 		for _, n := range region.nodes {
-			if err := cmp.Or(sameRollouts(n, authority), f.wrongMachine(n, members), f.wrongAnswer(n)); err != nil {
+			if err := cmp.Or(sameRollouts(n, authority), f.wrongMachine(n, members), f.wrongAnswer(n), f.wrongGridHealth(n)); err != nil {
 				return fmt.Errorf("%s: %w", n, err)
 			}
 		}
