@@ -87,7 +87,7 @@ func measureDeadNode(s *shop, home *cluster, node string, withOwner bool) {
 	}
 	callUntil := func(end time.Time) {
 		for _, c := range clients {
-			must.OK(s.T, controlplane.Until(s.Context(), time.Minute, "calls", func(context.Context) error { return c.calledUntil(end) }))
+			c.awaitCalls(s.T, end)
 		}
 	}
 	callUntil(time.Now().Add(3 * time.Second))

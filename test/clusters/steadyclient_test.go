@@ -3,6 +3,7 @@
 package clusters
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,11 +14,13 @@ import (
 
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
+	"github.com/federator/federator/test/support/must"
 )
 
 // steadyClient has a pod call a URL at a fixed rate, with a lookup and a new connection each time, and without retries.
 type steadyClient struct {
 	name, address, url string
+	interval           time.Duration // 0 means 200 ms
 	stop               func()
 
 	mu    sync.Mutex
@@ -39,7 +42,7 @@ func (c *steadyClient) start(t *testing.T) {
 	}
 	t.Cleanup(c.stop)
 	running.Go(func() {
-		for wait.For(ctx, 2*callInterval) {
+		for wait.For(ctx, cmp.Or(c.interval, 2*callInterval)) {
 			call := &steadyCall{began: time.Now()}
 			c.mu.Lock()
 			c.calls = append(c.calls, call)
@@ -77,6 +80,11 @@ func (c *steadyClient) calledUntil(end time.Time) error {
 		}
 	}
 	return errors.New("calls are still in progress")
+}
+
+func (c *steadyClient) awaitCalls(t *testing.T, until time.Time) {
+	t.Helper()
+	must.OK(t, controlplane.Until(t.Context(), time.Minute, "calls", func(context.Context) error { return c.calledUntil(until) }))
 }
 
 // take forgets the calls before the oldest one in progress, and returns their number and the failed ones.

@@ -165,7 +165,7 @@ func steps() []step {
 		conformance  = "^Test(IngressCluster|IPv4Federation)"
 		ownClusters  = "^Test(Expose|Helm|Networks|AnApplicationForIstio)"
 		providers    = "^TestProviders"
-		plainClient  = "^Test(PlainClient|DeadNode)"
+		plainClient  = "^Test(PlainClient|DeadNode|DarkRegion)"
 		adoption     = "^TestAdoption"
 		replacement  = "^TestRegionOutlives"
 		timeLimits   = "^TestLimitsAndKeysSurvive" // replicas must answer within 200 ms, which the other tests' load prevents
