@@ -91,7 +91,7 @@ func drawPlan(seed uint64) (plan emergencyPlan) {
 	}
 	const untilDetected = 5000
 	switch {
-	case seed%8 == 0: // a large cluster multiplies the cost of a seed
+	case seed%12 == 0: // a large cluster multiplies the cost of a seed
 		add("add grid", 0)
 		add(choose(random.Int(), "lose zone", "lose zone", "hide grid"), 0)
 	case hasLarge && large.Clusters > 1 && random.IntN(2) == 0:

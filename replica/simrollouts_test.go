@@ -55,7 +55,7 @@ func (f *simFederation) commandRollouts(n *simNode, c rollout.Command) {
 }
 
 // finishRollouts promotes the rollouts that are still open after all faults, without the regions that are gone. It aborts those that
-// an evacuation has paused.
+// an evacuation has paused, or that wait for endpoints which have failed permanently.
 func (f *simFederation) finishRollouts() {
 	authority, err := f.authority()
 	if err != nil {
@@ -76,9 +76,13 @@ func (f *simFederation) finishRollouts() {
 	}
 	for _, region := range members {
 		leader := region.leader()
+		lacksEndpoints := func(v *canary.View) bool {
+			return len(region.failed) > 0 && v.Ballot(region.name).Hold.Code == canary.HoldUnhealthy
+		}
 		switch {
 		case leader == nil:
-		case len(leader.catalog.Conditions().Evacuations) > 0 && slices.ContainsFunc(openRollouts(leader), isPaused):
+		case len(leader.catalog.Conditions().Evacuations) > 0 && slices.ContainsFunc(openRollouts(leader), isPaused),
+			slices.ContainsFunc(openRollouts(leader), lacksEndpoints):
 			f.commandRollouts(leader, rollout.Command{Verb: rollout.Abort})
 		case slices.ContainsFunc(openRollouts(leader), needsPromotion):
 			f.commandRollouts(leader, promote)
