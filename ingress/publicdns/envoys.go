@@ -3,15 +3,16 @@ package publicdns
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/source/probe"
 )
 
 const (
@@ -110,28 +111,29 @@ func (f *fleet) update(ctx context.Context, connections []Connection, now time.T
 		changed = f.add(c.Envoy, now) || changed
 	}
 	current := f.currentAtEachPort(connected)
-	for e, result := range f.checkAll(ctx) {
-		states := f.states[e.Gateway]
-		before := states[e]
-		connection := connected[e]
-		next := before.after(result, connection != nil, now)
-		remembered := forgetAfter
-		if current[e.Status] != e {
-			next = envoyState{answered: before.answered, since: before.since, lastAlive: before.lastAlive}
-			remembered = replacedFor
-		}
-		if connection != nil {
-			next.unloadedSecrets = connection.UnloadedSecrets
-		}
-		changed = changed || next.healthy != before.healthy || next.draining != before.draining ||
-			!slices.Equal(next.unloadedSecrets, before.unloadedSecrets)
-		states[e] = next
-		if connection == nil && now.Sub(next.lastAlive) > remembered {
-			delete(states, e)
-			changed = true
+	results := probe.Round(ctx, checkTimeout, slices.Collect(maps.Keys(current)), f.check)
+	for gateway, states := range f.states {
+		for e, before := range states {
+			connection := connected[e]
+			next := before.after(results[e.Status], connection != nil, now)
+			remembered := forgetAfter
+			if current[e.Status] != e {
+				next = envoyState{answered: before.answered, since: before.since, lastAlive: before.lastAlive}
+				remembered = replacedFor
+			}
+			if connection != nil {
+				next.unloadedSecrets = connection.UnloadedSecrets
+			}
+			changed = changed || next.healthy != before.healthy || next.draining != before.draining ||
+				!slices.Equal(next.unloadedSecrets, before.unloadedSecrets)
+			states[e] = next
+			if connection == nil && now.Sub(next.lastAlive) > remembered {
+				delete(states, e)
+				changed = true
+			}
 		}
 		if len(states) == 0 {
-			delete(f.states, e.Gateway)
+			delete(f.states, gateway)
 		}
 	}
 	return changed
@@ -173,26 +175,6 @@ func (f *fleet) add(e Envoy, now time.Time) (added bool) {
 	}
 	f.states[e.Gateway][e] = envoyState{since: now}
 	return true
-}
-
-func (f *fleet) checkAll(ctx context.Context) map[Envoy]outcome {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	results := map[Envoy]outcome{}
-	var mu sync.Mutex
-	var checks sync.WaitGroup
-	for _, states := range f.states {
-		for e := range states {
-			checks.Go(func() {
-				result := f.check(ctx, e.Status)
-				mu.Lock()
-				defer mu.Unlock()
-				results[e] = result
-			})
-		}
-	}
-	checks.Wait()
-	return results
 }
 
 // isRoutable is false for link-local addresses, among others.

@@ -12,10 +12,12 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/publiczone"
+	"github.com/federator/federator/internal/wait"
 )
 
 func TestWhatAProbeOfAPublicAddressFinds(t *testing.T) {
@@ -121,4 +123,22 @@ func TestARegionThatADrillCutsOffSendsNoProbe(t *testing.T) {
 	if health := found[set.SetKey]["shop/192.0.2.1"]; health != catalog.Unhealthy {
 		t.Errorf("expected the gateway to count as unreachable, found %s", health)
 	}
+}
+
+func TestProberDoesNotHoldAPauseAgainstAGateway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pausedAt := time.Now()
+		ctx := (&wait.Clock{Source: func() time.Time { return pausedAt }}).In(t.Context())
+		p := &prober{timeout: checkTimeout, probe: func(ctx context.Context, _ target) result {
+			if !wait.For(ctx, 10*checkTimeout) {
+				return result{verdict: unreachable}
+			}
+			return result{verdict: answered}
+		}}
+		p.setTargets(map[target]bool{{}: true})
+		p.update(ctx, time.Now())
+		if state := p.states[target{}]; state.failed() {
+			t.Errorf("the target has failed: %+v", state)
+		}
+	})
 }

@@ -5,8 +5,9 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
+
+	"github.com/federator/federator/source/probe"
 )
 
 const (
@@ -70,7 +71,7 @@ func (p *prober) update(ctx context.Context, now time.Time) (changed bool) {
 	for _, targets := range ports {
 		due = append(due, p.dueAmong(targets, now)...)
 	}
-	results := p.probeAll(ctx, due)
+	results := probe.Round(ctx, p.timeout, due, p.probe)
 	before := maps.Clone(p.states)
 	for _, targets := range ports {
 		p.record(targets, results, now)
@@ -86,24 +87,6 @@ func (p *prober) dueAmong(targets []target, now time.Time) []target {
 	})
 	slices.SortFunc(due, func(a, b target) int { return p.states[a].probedAt.Compare(p.states[b].probedAt) })
 	return due[:min(len(due), maxProbesOfPort)]
-}
-
-func (p *prober) probeAll(ctx context.Context, targets []target) map[target]result {
-	ctx, cancel := context.WithTimeout(ctx, p.timeout)
-	defer cancel()
-	results := make(map[target]result, len(targets))
-	var mu sync.Mutex
-	var probes sync.WaitGroup
-	for _, t := range targets {
-		probes.Go(func() {
-			r := p.probe(ctx, t)
-			mu.Lock()
-			defer mu.Unlock()
-			results[t] = r
-		})
-	}
-	probes.Wait()
-	return results
 }
 
 // record stores the results of the targets of one port. If all of a full round have failed, the targets that have to

@@ -74,7 +74,6 @@ type visit struct {
 	node      *node
 	isReview  bool
 	addresses []netip.AddrPort
-	answered  []bool // for each address; the caller of [detector.plan] fills it in
 }
 
 // detector decides which nodes are dead. It has no clock and does no I/O: its caller alternates between plan and record.
@@ -146,15 +145,14 @@ func (n *node) visit() visit {
 		v.addresses = n.trusted[:min(1, len(n.trusted))]
 		n.untilReview--
 	}
-	v.answered = make([]bool, len(v.addresses))
 	return v
 }
 
 // record takes the results of a round, and returns the nodes that have died or returned.
-func (d *detector) record(sample, suspects []visit) (changed []*node) {
+func (d *detector) record(sample, suspects []visit, answers func(netip.AddrPort) bool) (changed []*node) {
 	balance := 0 // the nodes that answer, less those that have stopped answering
 	for _, v := range sample {
-		if slices.Contains(v.answered, true) {
+		if slices.ContainsFunc(v.addresses, answers) {
 			balance++
 		} else if len(v.node.trusted) > 0 {
 			balance--
@@ -162,7 +160,7 @@ func (d *detector) record(sample, suspects []visit) (changed []*node) {
 	}
 	for _, v := range slices.Concat(sample, suspects) {
 		wasDead := v.node.isDead()
-		v.node.record(v, balance >= 0)
+		v.node.record(v, answers, balance >= 0)
 		if v.node.isDead() != wasDead {
 			changed = append(changed, v.node)
 		}
@@ -170,11 +168,11 @@ func (d *detector) record(sample, suspects []visit) (changed []*node) {
 	return changed
 }
 
-func (n *node) record(v visit, othersAnswer bool) {
+func (n *node) record(v visit, answers func(netip.AddrPort) bool, othersAnswer bool) {
 	var answered []netip.AddrPort
 	trusted := 0 // the trusted witnesses that still exist, if this is a review
-	for i, address := range v.addresses {
-		if v.answered[i] {
+	for _, address := range v.addresses {
+		if answers(address) {
 			answered = append(answered, address)
 		}
 		if slices.Contains(n.trusted, address) {

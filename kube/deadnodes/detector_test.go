@@ -47,13 +47,12 @@ func (d *detector) play(rounds int, isSilent silence) (most int) {
 		sample, suspects := d.plan()
 		probes := 0
 		for _, v := range slices.Concat(sample, suspects) {
-			for i, a := range v.addresses {
-				b := a.Addr().As4()
-				v.answered[i] = !isSilent(int(b[1])<<8|int(b[2]), int(b[3])-2)
-				probes++
-			}
+			probes += len(v.addresses)
 		}
-		d.record(sample, suspects)
+		d.record(sample, suspects, func(a netip.AddrPort) bool {
+			b := a.Addr().As4()
+			return !isSilent(int(b[1])<<8|int(b[2]), int(b[3])-2)
+		})
 		most = max(most, probes)
 	}
 	return most

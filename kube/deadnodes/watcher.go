@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -96,36 +96,27 @@ func (w *Watcher) Run(ctx context.Context, changed func(catalog.ServiceName)) {
 		w.mu.Lock()
 		sample, suspects := w.detector.plan()
 		w.mu.Unlock()
-		if w.probe(ctx, slices.Concat(sample, suspects)) {
-			w.record(sample, suspects, changed)
+		var addresses []netip.AddrPort
+		for _, v := range slices.Concat(sample, suspects) {
+			addresses = append(addresses, v.addresses...)
+		}
+		results := probe.Round(ctx, roundTime, addresses, w.connect)
+		if ctx.Err() == nil && !slices.ContainsFunc(slices.Collect(maps.Values(results)), probe.IsInconclusive) {
+			answers := func(a netip.AddrPort) bool { return results[a] == nil || errors.Is(results[a], syscall.ECONNREFUSED) }
+			w.record(sample, suspects, answers, changed)
 		}
 		wait.For(ctx, roundTime-time.Since(began))
 	}
 }
 
-// probe fills in the answers. It returns false if a probe failed for a reason on this machine.
-func (w *Watcher) probe(ctx context.Context, visits []visit) bool {
-	var probes sync.WaitGroup
-	var inconclusive atomic.Bool
-	for _, v := range visits {
-		for i, address := range v.addresses {
-			probes.Go(func() {
-				err := w.once(ctx, probe.Target{Address: address.String(), Check: catalog.Check{Kind: catalog.CheckTCP, Timeout: roundTime}})
-				v.answered[i] = err == nil || errors.Is(err, syscall.ECONNREFUSED)
-				if probe.IsInconclusive(err) {
-					inconclusive.Store(true)
-				}
-			})
-		}
-	}
-	probes.Wait()
-	return ctx.Err() == nil && !inconclusive.Load()
+func (w *Watcher) connect(ctx context.Context, address netip.AddrPort) error {
+	return w.once(ctx, probe.Target{Address: address.String(), Check: catalog.Check{Kind: catalog.CheckTCP, Timeout: roundTime}})
 }
 
-func (w *Watcher) record(sample, suspects []visit, changed func(catalog.ServiceName)) {
+func (w *Watcher) record(sample, suspects []visit, answers func(netip.AddrPort) bool, changed func(catalog.ServiceName)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, n := range w.detector.record(sample, suspects) {
+	for _, n := range w.detector.record(sample, suspects, answers) {
 		if n.isDead() {
 			w.log.Warn("a node does not answer; withdrawing its endpoints", "node", n.Name)
 		} else {

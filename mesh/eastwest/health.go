@@ -18,9 +18,8 @@ const (
 	probeTimeout  = time.Second
 	maxTravelTime = 2 * time.Second
 	unknownRTT    = 150 * time.Millisecond
-	// A target is down when at least minFailures probes in a row have failed, over at least downAfter.
-	minFailures = 2
-	downAfter   = 2 * time.Second
+	// A target is down after downAfter failed probes in a row. One that took probeTimeout or more counts twice.
+	downAfter = 4
 	// upAfter is the number of successes in a row after which a target is used again.
 	upAfter = 3
 )
@@ -44,15 +43,14 @@ type health struct {
 	drained bool
 
 	successes, failures int
-	failingFor          time.Duration
 }
 
 // fold returns the health after a probe that took the given time.
 func (h health) fold(o outcome, took time.Duration) health {
-	switch {
-	case o == draining:
+	switch o {
+	case draining:
 		return health{state: catalog.GatewayDraining, used: true, drained: true}
-	case o == succeeded:
+	case succeeded:
 		next := health{state: h.state, used: true, successes: min(h.successes+1, upAfter)}
 		if !h.used || next.successes == upAfter {
 			next.state = catalog.GatewayReady
@@ -60,9 +58,8 @@ func (h health) fold(o outcome, took time.Duration) health {
 		return next
 	}
 	h.successes = 0
-	h.failures = min(h.failures+1, minFailures)
-	h.failingFor = min(h.failingFor+max(took, probeEvery), downAfter)
-	if h.failures == minFailures && h.failingFor == downAfter {
+	h.failures += 1 + int(min(took/probeTimeout, 1))
+	if h.failures >= downAfter {
 		h.state = catalog.GatewayUnreachable
 	}
 	return h

@@ -207,11 +207,6 @@ func headers(lines string) (http.Header, error) {
 	return header, nil
 }
 
-// pinned dials address, whatever it is asked for.
-func (c *Checker) pinned(address string) DialFunc {
-	return func(ctx context.Context, _, _ string) (net.Conn, error) { return c.Dial(ctx, "tcp", address) }
-}
-
 // maxMessage limits a gRPC health answer, in bytes.
 const maxMessage = 4 << 10
 
@@ -224,10 +219,9 @@ func (c *Checker) grpc(ctx context.Context, t Target) (err error) {
 	if config != nil {
 		security = credentials.NewTLS(config)
 	}
-	dial := c.pinned(t.Address)
 	conn, err := grpc.NewClient("passthrough:///"+cmp.Or(t.Check.Host, t.Address),
 		grpc.WithTransportCredentials(security),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return dial(ctx, "tcp", "") }),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return c.Dial(ctx, "tcp", t.Address) }),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage)),
 		grpc.WithMaxHeaderListSize(maxHeader),
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
@@ -256,10 +250,7 @@ func (c *Checker) grpc(ctx context.Context, t Target) (err error) {
 	return nil
 }
 
-// dialTimeout limits a connection attempt that has no other bound.
-const dialTimeout = 10 * time.Second
-
 // NewChecker returns a Checker that dials with the system's network.
 func NewChecker() *Checker {
-	return &Checker{Dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1, ControlContext: PrepareSocket}).DialContext}
+	return &Checker{Dial: (&net.Dialer{KeepAlive: -1, ControlContext: PrepareSocket}).DialContext}
 }

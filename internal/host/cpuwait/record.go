@@ -1,6 +1,7 @@
 package cpuwait
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // How often a [Record] looks at threads, and sees how late it is itself.
@@ -24,12 +27,11 @@ const (
 type Record struct {
 	groups func() map[int]string
 	end    func()
+	clock  wait.Clock
 
 	mu      sync.Mutex
 	looks   []time.Time
 	threads map[thread]*threadWaits
-	late    time.Duration // by how much this process woke up late, in all
-	due     time.Time     // when it wakes up next
 }
 
 // thread is one of a process.
@@ -54,39 +56,22 @@ var wakes = thread{}
 // with the name of their group. It is called repeatedly, and must omit processes that have exited,
 // because PIDs are reused. It may be nil.
 func Keep(groups func() map[int]string) *Record {
-	r := &Record{groups: groups, threads: map[thread]*threadWaits{}, due: time.Now().Add(wakeEvery)}
-	done := make(chan struct{})
-	var wg sync.WaitGroup
-	r.end = sync.OnceFunc(func() {
-		close(done)
-		wg.Wait()
-	})
+	r := &Record{groups: groups, threads: map[thread]*threadWaits{}}
+	stopWatching := r.clock.Watch(wakeEvery)
 	r.look()
-	wg.Go(func() { r.follow(done) })
-	return r
-}
-
-// follow wakes up often, to see how late it is, and looks at the threads now and then.
-func (r *Record) follow(done <-chan struct{}) {
-	timer := time.NewTimer(wakeEvery)
-	defer timer.Stop()
-	for looked := time.Now(); ; {
-		select {
-		case <-done:
-			return
-		case <-timer.C:
-		}
-		r.mu.Lock()
-		r.late += max(0, time.Since(r.due))
-		due := time.Now().Add(wakeEvery)
-		r.due = due
-		r.mu.Unlock()
-		if time.Since(looked) >= lookEvery {
+	ctx, cancel := context.WithCancel(context.Background())
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		defer stopWatching()
+		for wait.For(ctx, lookEvery) {
 			r.look()
-			looked = time.Now()
 		}
-		timer.Reset(time.Until(due)) // the time that a look takes is no wait
+	})
+	r.end = func() {
+		cancel()
+		looking.Wait()
 	}
+	return r
 }
 
 // look reads how long all threads have waited.
@@ -99,7 +84,7 @@ func (r *Record) look() {
 	defer r.mu.Unlock()
 	n := len(r.looks)
 	r.looks = append(r.looks, time.Now())
-	r.note(n, wakes, own, r.late+max(0, time.Since(r.due)))
+	r.note(n, wakes, own, r.clock.Paused())
 	r.lookAt(n, os.Getpid(), own)
 	for process, group := range groups {
 		r.lookAt(n, process, group)
