@@ -40,20 +40,24 @@ type worker struct {
 	doubt     <-chan struct{}
 	impatient bool
 
-	q       query
+	q query
+	// client is what is known of the address of the program that asks. It is invalid if a shared resolver hides it.
+	client  netip.Prefix
 	picks   picks
 	listed  []counterIDs // the counters to increment after an answer from a listing
 	weigher weigher
 	// The remaining fields hold the response that is being built.
-	out        []byte
-	base       int // the offset of the message in out
-	limit      int // the maximum length of out, which leaves room for the OPT record
-	tcp        bool
-	flags      uint16
-	rcode      int
-	ede        int // the extended DNS error (RFC 8914), or edeNone
-	scope      int // the scope length for the client subnet option (RFC 7871)
-	an, ns, ar int // the numbers of records in the answer, authority and additional sections
+	out   []byte
+	base  int // the offset of the message in out
+	limit int // the maximum length of out, which leaves room for the OPT record
+	tcp   bool
+	flags uint16
+	rcode int
+	ede   int // the extended DNS error (RFC 8914), or edeNone
+	scope int // the scope length for the client subnet option (RFC 7871)
+	// provisional marks a negative answer that a new export or endpoint would turn into records.
+	provisional bool
+	an, ns, ar  int // the numbers of records in the answer, authority and additional sections
 }
 
 // answer appends the response to a packet to out, or nothing if the packet is not a query.
@@ -89,6 +93,7 @@ func (w *worker) begin(p peer, out []byte) {
 	w.tcp = p.tcp
 	w.flags, w.rcode, w.ede, w.scope = 0, rcodeOK, edeNone, 0
 	w.an, w.ns, w.ar = 0, 0, 0
+	w.provisional = false
 	size := maxMessage
 	if !p.tcp {
 		size = min(maxUDP, w.q.size)
@@ -140,6 +145,10 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, name node) {
 		ecs = w.q.ecs.prefix
 		resolver = true
 	}
+	w.client = ecs
+	if !resolver {
+		w.client = netip.PrefixFrom(p.from, p.from.BitLen())
+	}
 	client := snapshot.clients.locate(ecs, p.from, resolver)
 	// Only UDP senders can be spoofed. Unless the sender is a configured resolver, shared means that its network is unknown.
 	if !p.tcp && !resolver && client.shared && !w.admit(p) {
@@ -161,6 +170,7 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, name node) {
 		w.service(snapshot, name, client)
 	case nodeNone:
 		w.rcode = rcodeName
+		w.provisional = w.s.mayAppear(relativeName{q: &w.q, count: w.q.labels - w.s.zoneLabels}, snapshot.known.MissingClusters)
 		if snapshot.conditions.Isolated {
 			w.ede = edeStaleNX
 		}
@@ -170,8 +180,17 @@ func (w *worker) resolveNode(snapshot *snapshot, p peer, name node) {
 	}
 	if w.isEmpty() {
 		w.ns++
-		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt)
+		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt, w.negativeTTL())
 	}
+}
+
+// negativeTTL keeps a provisional answer out of caches. While the replicas are down, CoreDNS would serve it instead of the
+// addresses that it has seen since. The other negative answers must be cached, because a client waits for them too.
+func (w *worker) negativeTTL() uint32 {
+	if w.provisional {
+		return 0
+	}
+	return w.s.ttl
 }
 
 // isEmpty reports whether the answer says that there are no records.
@@ -231,6 +250,9 @@ func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
 	case name.kind == nodeService && isAddress:
 		stable := mix64(w.s.salt.Load()^client.key, name.service.hash) // constant for a second, so that A and AAAA agree
 		w.picks.choose(t.outcome, qtype, client.shared, randomness{stable, w.rand.Uint64()})
+		if w.picks.n > 1 {
+			w.keepSharesFromSorting()
+		}
 		if t.watched != nil && w.mustWait(name.service.service.Name, t) {
 			return
 		}
@@ -244,8 +266,11 @@ func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
 	}
 	w.ede = w.staleness(snapshot, t)
 	w.tally(name, t)
-	if snapshot.known.Missing && len(t.shares) == 0 && w.isEmpty() { // a missing region may have endpoints
-		w.refuse()
+	if w.rcode == rcodeName || len(t.shares) == 0 && w.isEmpty() {
+		w.provisional = true
+		if snapshot.known.Missing { // a missing region may have endpoints
+			w.refuse()
+		}
 	}
 	w.countLookup(snapshot, &name, &client, true)
 }

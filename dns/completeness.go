@@ -80,7 +80,7 @@ func (w *worker) checkAge() {
 func (w *worker) qualify(known *completeness.State) {
 	switch {
 	case w.flags&flagAA == 0: // refused, or above the rate limit
-	case w.rcode == rcodeName && known.Missing:
+	case w.rcode == rcodeName && known.Missing && (w.provisional || w.s.public != nil):
 		w.refuse()
 	case w.rcode == rcodeName:
 		w.ede = edeStaleNX

@@ -55,7 +55,7 @@ func TestAnswersSayWhatTheReplicaDoesNotKnow(t *testing.T) {
 		{StaleFrom: time.Now().Add(time.Hour)},
 		{StaleFrom: time.Now()},
 		{Unconfirmed: []string{"eu-central"}},
-		{Missing: true},
+		{Missing: true, MissingClusters: []string{"south-1"}},
 	}
 	f := newFixture(t)
 	f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "idle"}))
@@ -74,7 +74,15 @@ func TestAnswersSayWhatTheReplicaDoesNotKnow(t *testing.T) {
 		{"idle.shop.svc", mdns.TypeA, [...]verdict{noRecords, staleEmpty, staleEmpty, notKnownHere}},
 		{"idle.shop.svc", mdns.TypeSRV, [...]verdict{noRecords, staleEmpty, staleEmpty, notKnownHere}},
 		{"other.shop.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, notKnownHere}},
-		{"other.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, notKnownHere}},
+		{"10-9-0-1.other.shop.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, notKnownHere}},
+		{"_http._tcp.other.shop.svc.active", mdns.TypeSRV, [...]verdict{noName, staleNoName, staleNoName, notKnownHere}},
+		{"db-0.south-1.other.shop.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, notKnownHere}},
+		// A search domain makes these of other names. No service can have them, and a refusal would end the search.
+		{"db.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, staleNoName}},
+		{"api.pay.example.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, staleNoName}},
+		{"s3.us-east-1.amazonaws.com.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, staleNoName}},
+		{"api.pay.example.shop.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, staleNoName}},
+		{"db.example", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, staleNoName}},
 		{"db-9.us-west-1.db.shop.svc", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, notKnownHere}},
 		{"checkout.shop.svc.mars.region", mdns.TypeA, [...]verdict{noName, staleNoName, staleNoName, notKnownHere}},
 	} {
@@ -82,6 +90,32 @@ func TestAnswersSayWhatTheReplicaDoesNotKnow(t *testing.T) {
 			if got := verdictOf(t, f.serverKnowing(known), c.name, c.qtype, westClient); got != c.want[i] {
 				t.Errorf("%s %s with %+v: got %+v, want %+v", c.name, mdns.TypeToString[c.qtype], known, got, c.want[i])
 			}
+		}
+	}
+}
+
+// CoreDNS prefers an old negative answer to a newer address while the replicas are down.
+func TestNegativeAnswersThatAnExportWouldChangeAreNotCached(t *testing.T) {
+	f := newFixture(t)
+	f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "shop", Name: "idle"}))
+	s := f.server()
+	for _, c := range []struct {
+		name  string
+		qtype uint16
+		ttl   uint32
+	}{
+		{"other.shop.svc", mdns.TypeA, 0},
+		{"other.shop.svc.us-west.region", mdns.TypeAAAA, 0},
+		{"db-9.us-west-1.db.shop.svc", mdns.TypeA, 0},
+		{"idle.shop.svc", mdns.TypeA, 0},
+		{"_http._tcp.idle.shop.svc.active", mdns.TypeSRV, 0},
+		{"catalog.shop.svc", mdns.TypeAAAA, 1}, // a client waits for this answer too
+		{"db.svc", mdns.TypeA, 1},              // and for this one, before it tries its next search domain
+		{"api.pay.example.svc", mdns.TypeA, 1},
+	} {
+		r := ask(t, s, new(mdns.Msg).SetQuestion(c.name+".clusterset.local.", c.qtype), westClient)
+		if soa := r.Ns[0].(*mdns.SOA); soa.Hdr.Ttl != c.ttl || soa.Minttl != c.ttl {
+			t.Errorf("%s: got %v, want the TTL %d", c.name, soa, c.ttl)
 		}
 	}
 }

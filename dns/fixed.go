@@ -7,29 +7,29 @@ import "net/netip"
 // w.an and w.ar count the records of the answer and the additional section.
 
 // appendSOA appends the SOA record. owner and zoneAt are the offsets of its owner name and of the zone's name in the message.
-func (s *Server) appendSOA(b []byte, owner, zoneAt int) []byte {
+func (s *Server) appendSOA(b []byte, owner, zoneAt int, ttl uint32) []byte {
 	const mailboxAndNumbers = len("\x0ahostmaster") + 2 + 20 // a pointer to the zone, and five 32-bit numbers
 	b = put16(b, pointerMark|owner)
 	if s.public != nil && len(s.public.nameServers) > 0 {
 		primary := s.public.nameServers[0]
-		b = append(appendRecordHeader(b, typeSOA, s.ttl, len(primary)+mailboxAndNumbers), primary...)
+		b = append(appendRecordHeader(b, typeSOA, ttl, len(primary)+mailboxAndNumbers), primary...)
 	} else {
-		b = appendRecordHeader(b, typeSOA, s.ttl, len("\x02ns\x03dns")+2+mailboxAndNumbers)
+		b = appendRecordHeader(b, typeSOA, ttl, len("\x02ns\x03dns")+2+mailboxAndNumbers)
 		b = put16(append(b, "\x02ns\x03dns"...), pointerMark|zoneAt)
 	}
 	b = put16(append(b, "\x0ahostmaster"...), pointerMark|zoneAt)
 	b = put32(b, s.serial.Load())
-	b = put32(b, 7200)     // refresh
-	b = put32(b, 1800)     // retry
-	b = put32(b, 86400)    // expire
-	return put32(b, s.ttl) // negative answers (RFC 2308)
+	b = put32(b, 7200)   // refresh
+	b = put32(b, 1800)   // retry
+	b = put32(b, 86400)  // expire
+	return put32(b, ttl) // negative answers (RFC 2308)
 }
 
 // apex answers for the zone itself.
 func (w *worker) apex(zoneAt int, local netip.Addr) {
 	switch w.q.qtype {
 	case typeSOA:
-		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt)
+		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt, w.s.ttl)
 		w.an++
 	case typeNS:
 		w.out = appendRecordHeader(put16(w.out, pointerToQuestion), typeNS, w.s.ttl, len("\x02ns\x03dns")+2)

@@ -155,7 +155,7 @@ func (w *worker) resolvePublic(snapshot *snapshot, p peer, n relativeName) {
 	}
 	if w.isEmpty() { // an empty answer has the SOA in its authority section, for negative caching
 		w.ns++
-		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt)
+		w.out = w.s.appendSOA(w.out, zoneAt, zoneAt, w.s.ttl)
 	}
 }
 

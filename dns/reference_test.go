@@ -119,7 +119,7 @@ func (r *reference) below(labels []string, pin string, active bool, name string,
 		return e
 	case rest == "":
 		e := r.addresses(s, res, name, qtype)
-		e.must = e.must || active
+		e.must = e.must && (s.Headless || areEquallyNear(e.may, client)) || active
 		return e
 	case strings.HasPrefix(labels[m-3], "_"):
 		return r.port(s, res, rest, name, qtype)
@@ -127,6 +127,26 @@ func (r *reference) below(labels []string, pin string, active bool, name string,
 		return none
 	}
 	return r.endpoint(s, rest, name, qtype)
+}
+
+// areEquallyNear reports whether it is certain that a client's C library keeps the order of some address records.
+func areEquallyNear(records []string, client netip.Addr) bool {
+	lengths := map[int]bool{}
+	for _, record := range records {
+		a := netip.MustParseAddr(record[strings.LastIndex(record, " ")+1:])
+		if a.Is4() != client.Is4() {
+			return false
+		}
+		bits := a.BitLen()
+		for !netip.PrefixFrom(a, bits).Contains(client) {
+			bits--
+		}
+		if a.Is4() && bits < 16 {
+			bits = 0
+		}
+		lengths[bits] = true
+	}
+	return len(lengths) <= 1
 }
 
 // withSubstitutes lets the localities serve that stand in for one without the queried address family.

@@ -139,7 +139,8 @@ func TestQueriesAreAnsweredWhenNoMoreTablesFit(t *testing.T) {
 	z := newScaleFixture(t, catalogSize{clusters: 1, services: 5})
 	z.s.tableBudget.left.Store(2)
 	for i := range z.queries {
-		if r := unpack(t, z.query(i)); len(r.Answer) != 4 { // four of the ten endpoints are in the client's zone
+		// The sender is outside the endpoints' subnet, so it gets a whole locality.
+		if r := unpack(t, askRaw(z.s, z.queries[i], "10.9.0.1", overUDP)); len(r.Answer) != 4 { // four of the ten endpoints are in the client's zone
 			t.Errorf("service %d: want 4 addresses, got %v", i, r)
 		}
 	}

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/federator/federator/catalog"
 )
@@ -68,6 +69,34 @@ func (s *Server) find(snap *snapshot, n relativeName) node {
 		return node{kind: nodeNameServer}
 	}
 	return node{}
+}
+
+// mayAppear reports whether an export could give records to a name that does not exist. Most names that a search domain has
+// made of other names cannot get any. missingClusters are those whose exports the replica may lack.
+func (s *Server) mayAppear(n relativeName, missingClusters []string) bool {
+	count := n.count
+	if n.is(count-1, "active") {
+		count--
+	}
+	if count > 2 && n.is(count-1, "region") {
+		count -= 2
+	}
+	if count < 3 || !n.is(count-1, "svc") {
+		return false
+	}
+	switch below := count - 3; below { // the number of labels in front of SERVICE.NS.svc
+	case 0:
+		return true
+	case 1:
+		_, isAddress := labelAddress(n.label(0))
+		return isAddress
+	default:
+		if n.label(0)[0] == '_' {
+			return below == 2
+		}
+		isItsCluster := func(cluster string) bool { return foldEqual(n.span(1, below), cluster) }
+		return s.index.find(n.q.name[n.q.starts[below]:n.q.starts[below+2]]) != nil || slices.ContainsFunc(missingClusters, isItsCluster)
+	}
 }
 
 // findActive looks up the labels below "active". They repeat the names of services and

@@ -7,9 +7,9 @@ import (
 	"github.com/federator/federator/locality/follow/completeness"
 )
 
-// firstPublishWait limits how long the services of the local cluster count as missing. A source that is unreadable from the
-// start, or that only this replica has, may never be published.
-const firstPublishWait = 30 * time.Second
+// missingWait limits how long after its start a replica refuses the names of services that it may lack. A source that is unreadable
+// may never be published, and a region that is down may never return. Meanwhile a refusal ends the search of a client's domains.
+const missingWait = 30 * time.Second
 
 // firstProbesWait limits how long a restarted replica doubts the health of its cluster. In a large one, some check is always about
 // to change its result.
@@ -27,6 +27,16 @@ type gaps struct {
 
 // completeness returns what the catalog may lack. It must not be called before the local region is loaded.
 func (r *sources) completeness() completeness.State {
+	known := r.allGaps()
+	if time.Since(r.started) > missingWait {
+		known.Missing = false
+		known.MissingClusters = nil
+	}
+	return known
+}
+
+// allGaps is [sources.completeness] without a limit on the wait for other regions.
+func (r *sources) allGaps() completeness.State {
 	now := time.Now()
 	known := completeness.State{
 		Obsolete:  r.isObsolete(),
@@ -40,8 +50,17 @@ func (r *sources) completeness() completeness.State {
 	g := &r.gaps
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.wasComplete = g.wasComplete || r.members.AllImported() && (r.sourceKnown() || now.Sub(r.started) > firstPublishWait)
-	known.Missing = !g.wasComplete
+	if !g.wasComplete {
+		for _, region := range r.members.Awaited() {
+			known.Missing = true
+			known.MissingClusters = append(known.MissingClusters, r.members.ClustersOf(region)...)
+		}
+		if !r.sourceKnown() && now.Sub(r.started) <= missingWait {
+			known.Missing = true
+			known.MissingClusters = append(known.MissingClusters, r.info.Replica.Cluster)
+		}
+		g.wasComplete = !known.Missing
+	}
 	g.hasProbed = g.hasProbed || now.Sub(r.started) > firstProbesWait || r.publisher.HasProbed()
 	if !g.hasProbed {
 		known.Unconfirmed = append(known.Unconfirmed, r.info.Replica.Region)
@@ -62,9 +81,10 @@ func (r *sources) completeness() completeness.State {
 	return known
 }
 
-// publicCompleteness is [sources.completeness] for the public zone, whose clients are never pods.
+// publicCompleteness is [sources.completeness] for the public zone, whose clients are never pods. Their resolvers ask another
+// region after a refusal, so it may last.
 func (r *sources) publicCompleteness() completeness.State {
-	known := r.completeness()
+	known := r.allGaps()
 	known.Cluster = completeness.Current
 	return known
 }

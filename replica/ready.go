@@ -132,7 +132,7 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 	// The loops have no body, because wait.For sleeps, and returns false once its context has ended.
 	for r.follower.catchUp(startupCtx) != nil && wait.For(startupCtx, time.Second) {
 	}
-	for !r.members.AllImported() && wait.For(startupCtx, 20*time.Millisecond) {
+	for len(r.members.Awaited()) > 0 && wait.For(startupCtx, 20*time.Millisecond) {
 	}
 	for start := time.Now(); !r.gateways.Settled() && time.Since(start) < startupWait && wait.For(ctx, 20*time.Millisecond); {
 	}

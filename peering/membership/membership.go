@@ -254,11 +254,45 @@ func (m *Members) OperatorRole(name string) (catalog.Role, bool) {
 // AllImported reports whether the catalog has a copy of every other region.
 func (m *Members) AllImported() bool {
 	for _, region := range m.Others() {
-		if m.Catalog.Version(region) == (catalog.Version{}) {
+		if !m.isImported(region) {
 			return false
 		}
 	}
 	return true
+}
+
+// Awaited returns the other regions of which the catalog has no copy, except those that are known never to have run.
+func (m *Members) Awaited() []string {
+	return slices.DeleteFunc(slices.Clone(m.Others()), func(region string) bool { return m.isImported(region) || m.hasNeverRun(region) })
+}
+
+func (m *Members) isImported(region string) bool {
+	return m.Catalog.Version(region) != catalog.Version{}
+}
+
+// hasNeverRun reports whether a region was only registered. A few seconds after its first start, it publishes its round-trip times,
+// and the authority region publishes that to it.
+func (m *Members) hasNeverRun(region string) bool {
+	r := m.currentRegistry().byName[region]
+	if r == nil || !m.isImported(m.Authority()) {
+		return false
+	}
+	for from, to := range m.Catalog.Conditions().Distances {
+		if _, measured := to[region]; measured || from == region {
+			return false
+		}
+	}
+	// A replica that is older than the region has answered without it before.
+	isOlder := func(s catalog.Replica) bool { return s.Name == m.Self.Name && s.JoinedAt.Before(r.Since) }
+	return time.Since(r.Since) > firstStartTime || slices.ContainsFunc(m.Siblings(), isOlder)
+}
+
+// ClustersOf returns the names of a region's clusters, as the registry has them.
+func (m *Members) ClustersOf(region string) []string {
+	if r := m.currentRegistry().byName[region]; r != nil {
+		return r.Clusters
+	}
+	return nil
 }
 
 // firstStartTime is how long the first replica of a region may take to start, after "federator join" has registered the region.

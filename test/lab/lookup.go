@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // lookup asks a replica for the addresses of a name, from a client of its region;
@@ -23,8 +25,7 @@ func (w *World) lookup(r *replica, name string) (addresses []string, stale bool,
 		return nil, false, err
 	}
 	defer conn.Close()
-	question := new(dns.Msg).SetQuestion(name, dns.TypeA)
-	question.SetEdns0(1232, false)
+	question := fleet.AddressQuery(name)
 	reply, _, err := new(dns.Client).ExchangeWithConn(question, &dns.Conn{Conn: conn})
 	if err != nil {
 		return nil, false, err

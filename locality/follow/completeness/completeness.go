@@ -15,8 +15,10 @@ const MaxAge = 3 * time.Second
 type State struct {
 	// Obsolete is true if the replica gets no more changes, because it was removed, has halted, or was superseded.
 	Obsolete bool
-	// Missing is true while the services of some region, or of the replica's own cluster, have never arrived.
+	// Missing is true while the services of some region, or of the replica's own cluster, have not arrived yet.
 	Missing bool
+	// MissingClusters are the clusters of those services.
+	MissingClusters []string
 	// Unconfirmed lists, in order, the other regions whose copies may be older than [MaxAge].
 	Unconfirmed []string
 	// Cluster describes the replica's view of its Kubernetes cluster.
@@ -31,7 +33,7 @@ type State struct {
 // SameGaps reports whether two states differ at most in StaleFrom.
 func (s State) SameGaps(o State) bool {
 	return s.Obsolete == o.Obsolete && s.Missing == o.Missing && s.Cluster == o.Cluster && s.InPod == o.InPod &&
-		slices.Equal(s.Unconfirmed, o.Unconfirmed)
+		slices.Equal(s.Unconfirmed, o.Unconfirmed) && slices.Equal(s.MissingClusters, o.MissingClusters)
 }
 
 // Cluster says how well a replica knows the pods and the clusterset IPs of its Kubernetes cluster.

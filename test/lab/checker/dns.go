@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/federator/federator/test/support/fleet"
 )
 
 // DNSOptions say whom to ask what. Zero numbers mean the defaults.
@@ -157,8 +159,7 @@ func exchange(ctx context.Context, t Target, name string, within time.Duration) 
 		return nil, err
 	}
 	defer raw.Close()
-	question := new(dns.Msg).SetQuestion(name, dns.TypeA)
-	question.SetEdns0(1232, false)
+	question := fleet.AddressQuery(name)
 	client := dns.Client{Net: "udp", Timeout: within}
 	reply, _, err := client.ExchangeWithConnContext(ctx, question, &dns.Conn{Conn: raw})
 	return reply, err

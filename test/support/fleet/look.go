@@ -73,6 +73,14 @@ func LookupFrom(from Dialer, server, name string) ([]string, error) {
 	return LookupWithin(from, server, name, answersWithin)
 }
 
+// AddressQuery returns an A query with an empty client subnet. Its answer has all addresses of a locality, also for a client in
+// their subnet.
+func AddressQuery(name string) *dns.Msg {
+	query := new(dns.Msg).SetQuestion(name, dns.TypeA).SetEdns0(1232, false)
+	query.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, Address: net.IPv4zero}}
+	return query
+}
+
 // LookupWithin is [LookupFrom] with a time limit. It sends one query.
 func LookupWithin(from Dialer, server, name string, within time.Duration) ([]string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
@@ -83,9 +91,7 @@ func LookupWithin(from Dialer, server, name string, within time.Duration) ([]str
 	}
 	defer conn.Close()
 	client := dns.Client{Timeout: within}
-	question := new(dns.Msg).SetQuestion(name, dns.TypeA)
-	question.SetEdns0(1232, false)
-	answer, _, err := client.ExchangeWithConn(question, &dns.Conn{Conn: conn})
+	answer, _, err := client.ExchangeWithConn(AddressQuery(name), &dns.Conn{Conn: conn})
 	if err != nil {
 		return nil, err
 	}
