@@ -61,6 +61,8 @@ type DNSFacts struct {
 	// pods are the CoreDNS pods. oldCoreDNS is their version, if that is too old for the rule's cache.
 	pods       []string
 	oldCoreDNS string
+	// acceptsTimeouts is true if all of them can parse the rule's timeouts.
+	acceptsTimeouts bool
 	// Only the check command fills these two. rejection says why CoreDNS has not loaded its Corefile.
 	lookup    lookup
 	rejection string
@@ -152,8 +154,10 @@ func (f *DNSFacts) lookAtCoreDNS(ctx context.Context, c *laptop.Cluster) {
 			}
 		}
 	}
+	f.acceptsTimeouts = len(containers) > 0
 	for _, container := range containers {
 		f.oldCoreDNS = cmp.Or(f.oldCoreDNS, clusterdns.OldCoreDNS(container.Image))
+		f.acceptsTimeouts = f.acceptsTimeouts && clusterdns.AcceptsTimeouts(container.Image)
 	}
 }
 
@@ -204,13 +208,15 @@ var cachePlugin = regexp.MustCompile(`(?s)    cache [^}]*}\n`)
 
 // lacksCache reports whether the forwarding rule is right except for its cache, which earlier releases did not write.
 func (f *DNSFacts) lacksCache(zone string) bool {
-	plain := cachePlugin.ReplaceAllString(f.stub(zone).Block(), "")
+	stub := f.stub(zone)
+	stub.HasTimeouts = false
+	plain := cachePlugin.ReplaceAllString(stub.Block(), "")
 	return strings.Contains(f.Corefile, plain) || strings.Contains(f.Custom[customKey], plain)
 }
 
 // stub returns the forwarding rule, on the port that the cluster's DNS serves.
 func (f *DNSFacts) stub(zone string) clusterdns.Stub {
-	s := clusterdns.Stub{Zone: zone, To: f.Service}
+	s := clusterdns.Stub{Zone: zone, To: f.Service, HasTimeouts: f.acceptsTimeouts && f.addOn == nil}
 	if parsed, err := clusterdns.ParseCorefile(f.Corefile); err == nil {
 		s.Port = parsed.Port()
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/federator/federator/test/support/manual"
 )
 
 const zone = "clusterset.local"
@@ -109,6 +111,27 @@ func FuzzAddOn(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAcceptsTimeoutsOnlyForAKnownVersion(t *testing.T) {
+	for image, want := range map[string]bool{
+		"registry.example/coredns/coredns:v1.14.4": false,
+		"coredns:v1.14.5-eksbuild.1":               true,
+		"coredns:1.15.0":                           true,
+		"coredns:latest":                           false,
+	} {
+		if got := AcceptsTimeouts(image); got != want {
+			t.Errorf("%s: got %t", image, got)
+		}
+	}
+}
+
+func TestBlockWithTimeoutsIsThatOfTheManual(t *testing.T) {
+	stub := Stub{Zone: "clusterset.local", To: []netip.Addr{netip.MustParseAddr("10.96.0.23")}, HasTimeouts: true}
+	added, err := AddToCorefile("", stub)
+	if err != nil || !strings.Contains(manual.Section(t, "../../docs/dns.md", "### CoreDNS"), added) {
+		t.Errorf("docs/dns.md lacks this block (%v):\n%s", err, added)
+	}
 }
 
 func TestOldCoreDNSIsRecognizedByItsImage(t *testing.T) {

@@ -33,15 +33,23 @@ var imageVersion = regexp.MustCompile(`coredns[^/:@]*:v?(1)\.(\d{1,4})\.(\d{1,4}
 // "serve_stale DURATION verify" was added in 1.9.2, and "servfail" in 1.9.4.
 func OldCoreDNS(image string) string {
 	match := imageVersion.FindStringSubmatch(image)
-	if match == nil {
-		return ""
-	}
-	minor, _ := strconv.Atoi(match[2])
-	patch, _ := strconv.Atoi(match[3])
-	if minor > 9 || minor == 9 && patch >= 4 {
+	if match == nil || isAtLeast(match, 9, 4) {
 		return ""
 	}
 	return strings.Join(match[1:], ".")
+}
+
+// AcceptsTimeouts reports whether an image is known to be CoreDNS 1.14.5 or later, which has added "read_timeout".
+func AcceptsTimeouts(image string) bool {
+	match := imageVersion.FindStringSubmatch(image)
+	return match != nil && isAtLeast(match, 14, 5)
+}
+
+// isAtLeast compares a match of imageVersion with a version 1.MINOR.PATCH.
+func isAtLeast(match []string, minor, patch int) bool {
+	foundMinor, _ := strconv.Atoi(match[2])
+	foundPatch, _ := strconv.Atoi(match[3])
+	return foundMinor > minor || foundMinor == minor && foundPatch >= patch
 }
 
 // rejection matches what CoreDNS logs if it cannot load a Corefile, when it reloads or when it starts.

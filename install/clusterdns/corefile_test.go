@@ -247,7 +247,7 @@ func TestDiffShowsBlockWithContext(t *testing.T) {
 + clusterset.local:53 {
 +     errors
 +     cache 1 {
-+         prefetch 1 1m 90%
++         denial 9984 1 0
 +         serve_stale 1h verify
 +         servfail 0
 +     }

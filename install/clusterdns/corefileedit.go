@@ -24,20 +24,33 @@ type Stub struct {
 	Port string
 	// To are the addresses of its servers.
 	To []netip.Addr
+	// HasTimeouts requires a CoreDNS for which [AcceptsTimeouts] is true.
+	HasTimeouts bool
 }
 
 // staleCache keeps names resolving while no replica answers, and otherwise caches as briefly as CoreDNS allows.
 //
-//   - "cache 1" keeps an answer fresh for one second, and "prefetch" fetches the next one when it is used.
+//   - "cache 1" keeps an answer for one second instead of CoreDNS's minimum of five. There is no "prefetch", because clients
+//     would keep the old answer while a replica holds back the new one for a region in doubt.
+//   - "denial" lowers the minimum for negative answers to 0, which is the TTL of those that an export would change. CoreDNS would
+//     otherwise prefer such an answer to a newer address. 9984 is the default capacity.
 //   - "serve_stale 1h verify" asks a replica first after that second, and uses the old answer only if that fails. It covers
-//     negative answers too, which matters because resolvers wait for both A and AAAA.
+//     the other negative answers too, which matters because resolvers wait for both A and AAAA.
 //   - "servfail 0" caches no failure, because a cached failure would take the place of the old answer.
 const staleCache = `    cache 1 {
-        prefetch 1 1m 90%
+        denial 9984 1 0
         serve_stale 1h verify
         servfail 0
     }
 `
+
+// timeouts are the options of the forward plugin with which no lookup waits a second for replicas that are down. Without them,
+// each attempt takes 2 s. That holds even for a closed port, because Linux reports only a few of those a second.
+const timeouts = ` {
+        read_timeout 250ms
+        max_connect_attempts 3
+        failfast_all_unhealthy_upstreams
+    }`
 
 // Block returns the stub's server block.
 func (s Stub) Block() string {
@@ -45,7 +58,11 @@ func (s Stub) Block() string {
 	for i, a := range s.To {
 		to[i] = a.String()
 	}
-	return fmt.Sprintf("%s:%s {\n    errors\n%s    forward . %s\n}\n", s.Zone, cmp.Or(s.Port, standardPort), staleCache, strings.Join(to, " "))
+	forward := strings.Join(to, " ")
+	if s.HasTimeouts {
+		forward += timeouts
+	}
+	return fmt.Sprintf("%s:%s {\n    errors\n%s    forward . %s\n}\n", s.Zone, cmp.Or(s.Port, standardPort), staleCache, forward)
 }
 
 func (s Stub) validate() error {
