@@ -82,6 +82,7 @@ func (r *Replica) applyReloads(ctx context.Context) error {
 		case c := <-r.process.Reload:
 			// No lock is needed: nothing reads these two fields until the replica restarts within the process.
 			r.cfg.DNS.TrustedECS, r.cfg.DNS.Resolvers = c.DNS.TrustedECS, c.DNS.Resolvers
+			r.settings.Set(r.cfg.sharedSettings())
 			if r.dns != nil {
 				r.dns.SetResolvers(c.DNS.TrustedECS, c.DNS.Resolvers)
 			}

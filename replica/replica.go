@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/replica/admission"
 	"github.com/federator/federator/replica/diagnose"
 	"github.com/federator/federator/replica/operator"
+	"github.com/federator/federator/replica/settings"
 )
 
 // Replica is one running agent. It holds the components and connects them.
@@ -38,6 +39,7 @@ type Replica struct {
 	*sources
 
 	outside   *outside.Service
+	settings  *settings.Service
 	dns       *dns.Server // nil unless the replica serves DNS
 	publicDNS *dns.Server // nil unless the replica serves the public zone
 	socket    localSocket

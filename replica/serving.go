@@ -24,17 +24,20 @@ import (
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/replica/admission"
 	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/replica/settings"
 )
 
 // openServing builds the last stage of a [Replica]: the servers for clients, operators and other replicas.
 func openServing(ctx context.Context, s *sources) (*Replica, error) {
 	r := &Replica{sources: s}
+	r.settings = &settings.Service{Exchange: r.exchange, Zone: r.cfg.Zone, TTL: time.Duration(*r.cfg.DNS.TTL), InPod: r.pod != nil}
+	r.settings.Set(r.cfg.sharedSettings())
 	return r, inOrder(r.openOutside, func() error { return r.openDNS(ctx) }, r.openAdmission, r.openServers, r.openListeners)
 }
 
 // openOutside builds the server that a team's own DNS provider polls.
 func (r *Replica) openOutside() error {
-	r.outside = &outside.Service{Server: outside.NewServer(r.catalog, r.completeness, r.log), Exchange: r.exchange}
+	r.outside = &outside.Service{Server: outside.NewServer(r.catalog, r.allGaps, r.log), Exchange: r.exchange}
 	r.drills.Polls = r.outside.PollsOf
 	return r.metrics.Register(r.outside.Server.Collector())
 }

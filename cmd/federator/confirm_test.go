@@ -24,7 +24,7 @@ import (
 // readingCommands change nothing in a federation or a cluster.
 var readingCommands = []string{
 	"audit", "backup", "ca csr", "ca offline-root", "ca recipient", "ca sign", "ca status", "check", "completion", "convert istio",
-	"debug", "diff", "drill gate list", "drill list", "drill plan", "drill report", "drill schedule list", "drill status",
+	"debug", "diff", "dns config", "drill gate list", "drill list", "drill plan", "drill report", "drill schedule list", "drill status",
 	"egress addresses", "egress bootstrap", "egress firewall", "endpoints", "explain", "export-rule check", "gateway bootstrap",
 	"get", "history", "ingress acme-key list", "ingress bootstrap", "keyring status", "manifests", "members", "mtls list",
 	"operator list", "recovery-key", "region list", "region trust list", "resolve", "rollout list", "rollout plan",

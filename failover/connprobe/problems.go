@@ -211,15 +211,3 @@ func (f Findings) dnsProblems() (problems []feature.Problem) {
 	slices.SortFunc(problems, func(a, b feature.Problem) int { return strings.Compare(a.Subject, b.Subject) })
 	return problems
 }
-
-// ResolverProblem describes the failure of a [Query] to the resolver of some clients.
-func ResolverProblem(address, zone, failure string) feature.Problem {
-	return feature.Problem{
-		Severity: feature.Error,
-		Code:     codeDNSUnreachable,
-		Subject:  "resolver " + address,
-		Expected: "it forwards the zone " + zone + " to the replicas",
-		Found:    "a query from this machine for dns-version." + zone + " failed: " + failure,
-		Action:   "let it forward the zone to the replicas' DNS addresses, as in docs/dns.md; to see those, run: federator members",
-	}
-}

@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/internal/api/regionpb"
 	"github.com/federator/federator/internal/api/rolloutpb"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/api/settingspb"
 	"github.com/federator/federator/internal/api/supportpb"
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/api/whatifpb"
@@ -104,6 +105,9 @@ var methods = map[string]need{
 
 	connprobepb.Connections_Probe_FullMethodName: operator, // a viewer must not make replicas open connections
 	connprobepb.Connections_Try_FullMethodName:   replica,
+
+	settingspb.Settings_Get_FullMethodName:        replica,
+	settingspb.Settings_Forwarding_FullMethodName: viewer,
 
 	checkerrorspb.CheckErrors_List_FullMethodName: replica,
 

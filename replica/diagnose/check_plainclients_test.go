@@ -12,9 +12,11 @@ import (
 	"github.com/federator/federator/failover/connprobe"
 	"github.com/federator/federator/federation/ca/workloads"
 	"github.com/federator/federator/internal/api/connprobepb"
+	"github.com/federator/federator/internal/api/settingspb"
 	"github.com/federator/federator/machine/leases"
 	"github.com/federator/federator/peering/machinetoken"
 	"github.com/federator/federator/peering/token"
+	"github.com/federator/federator/replica/settings"
 	"github.com/federator/federator/telemetry/lookups"
 )
 
@@ -108,6 +110,33 @@ var _ = registerCases([]problemCase{{
 	}}),
 	want:     []finding{{Severity: "error", Code: "dns-unreachable", Subject: "replica us-west-0 of us-west"}},
 	wantText: "10.0.0.1:53",
+}, {
+	name: "a resolver raises the TTL",
+	setup: func(v *View) {
+		resolver := connprobe.Resolver{Region: "us-west", Address: "10.0.0.2:53", Zone: "clusterset.local", TTL: 1}
+		v.Features = append(v.Features, connprobe.ResolverReport{Resolver: resolver, AnsweredTTL: 30})
+	},
+	want:     []finding{{Severity: "warning", Code: "resolver-misconfigured", Subject: "resolver 10.0.0.2:53"}},
+	wantText: "a TTL of 30 s",
+}, {
+	name: "a resolver refuses other names",
+	setup: func(v *View) {
+		resolver := connprobe.Resolver{Region: "us-west", Address: "10.0.0.2:53"}
+		v.Features = append(v.Features, connprobe.ResolverReport{Resolver: resolver, RefusesOtherNames: true})
+	},
+	want:     []finding{{Severity: "error", Code: "resolver-misconfigured", Subject: "resolver 10.0.0.2:53"}},
+	wantText: "it refuses them",
+}, {
+	name: "a replica has another DNS zone",
+	setup: func(v *View) {
+		other := &settingspb.Values{Replica: "us-west-1", Values: map[string]string{"zone": "clusterset.internal"}}
+		v.Features = append(v.Features, &settings.Comparison{
+			Own:    []settings.Setting{{Name: "zone", Value: "clusterset.local", Scope: settings.Federation, IsSevere: true}},
+			Others: []settings.Replica{{Region: "us-west", Values: other}},
+		})
+	},
+	want:     []finding{{Severity: "error", Code: "setting-differs", Subject: "setting zone"}},
+	wantText: `"clusterset.internal" on us-west/us-west-1`,
 }}...)
 
 func TestANewServiceThatOneReplicaIsAskedForIsAnErrorOnAll(t *testing.T) {

@@ -39,13 +39,14 @@ the cluster's DNS and your permissions. Repeat --context to check several cluste
 With --probe, a replica of each region also queries the replicas' DNS addresses, and connects
 to the ports that its clients use now or after a failover: at most 500 ports, 50 a second,
 and each once in 10 seconds. It sends no data. This requires the role operator. A service
-opts out with skipProbes in its ResolutionPolicy.
+opts out with skipProbes in its ResolutionPolicy. With --probe-resolver, this machine also
+sends the queries of a client to a resolver.
 
 With --probe and --context, pods try real calls instead. In a temporary namespace of each
 cluster, a pod resolves a clusterset name and calls a service in every given cluster. Where
 sidecars are enabled, an injected pod does the same over mTLS. The first step that fails is
 reported.`,
-		Example: "  federator check --wait 2m\n  federator check --probe\n  federator check --context us-west --context eu-central --probe",
+		Example: "  federator check --wait 2m\n  federator check --probe --probe-resolver system\n  federator check --context us-west --context eu-central --probe",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := probing.validate(cmd.Flags(), a.Connection.Contexts); err != nil {
 				return err

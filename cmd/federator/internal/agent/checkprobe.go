@@ -3,16 +3,20 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
+	mdns "github.com/miekg/dns"
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/failover/connprobe"
+	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/install"
 	"github.com/federator/federator/install/probe"
 	"github.com/federator/federator/internal/api/pb"
@@ -30,7 +34,7 @@ type probeFlags struct {
 func (p *probeFlags) register(f *pflag.FlagSet) {
 	f.BoolVar(&p.enabled, "probe", false, "also try real connections: from the replicas, or with --context from short-lived pods")
 	f.StringVar(&p.service, "probe-service", "", "connect only to this service, as NAMESPACE/NAME")
-	f.StringVar(&p.resolver, "probe-resolver", "", "also test, from this machine, that the clients' resolver at IP[:PORT] forwards the zone")
+	f.StringVar(&p.resolver, "probe-resolver", "", "also test the clients' resolver at IP[:PORT] from this machine, or with \"system\" those of /etc/resolv.conf")
 	f.DurationVar(&p.StepTimeout, "probe-timeout", time.Minute, "how long each step of --probe may take")
 	f.StringVar(&p.Namespace, "probe-namespace", "", "the namespace that --probe creates and deletes (default: federator-probe- and a random suffix)")
 }
@@ -54,8 +58,8 @@ func (p *probeFlags) validate(f *pflag.FlagSet, contexts []string) error {
 	if ip, err := netip.ParseAddr(p.resolver); err == nil {
 		p.resolver = netip.AddrPortFrom(ip, 53).String()
 	}
-	if _, err := netip.ParseAddrPort(p.resolver); p.resolver != "" && err != nil {
-		return usage.Errorf("--probe-resolver %q: expected IP or IP:PORT", p.resolver)
+	if _, err := netip.ParseAddrPort(p.resolver); p.resolver != "" && p.resolver != systemResolvers && err != nil {
+		return usage.Errorf("--probe-resolver %q: expected IP, IP:PORT or system", p.resolver)
 	}
 	return nil
 }
@@ -68,9 +72,11 @@ func (a *app) probeFromReplicas(ctx context.Context, flags probeFlags, all *pb.C
 	}
 	problems := found.Examine(nil)[0].Problems
 	if flags.resolver != "" {
-		if failure := connprobe.Query(ctx, flags.resolver, found.GetZone()); failure != "" {
-			problems = append(problems, connprobe.ResolverProblem(flags.resolver, found.GetZone(), failure))
+		ofResolvers, err := a.probeResolvers(ctx, flags.resolver)
+		if err != nil {
+			return err
 		}
+		problems = append(problems, ofResolvers...)
 	}
 	a.Progress(found.Tried())
 	all.Checked = append(all.Checked, connprobe.Check)
@@ -82,6 +88,42 @@ func (a *app) probeFromReplicas(ctx context.Context, flags probeFlags, all *pb.C
 	addHealth(all, added)
 	sortProblems(all)
 	return nil
+}
+
+// systemResolvers is the value of --probe-resolver that stands for the name servers of this machine.
+const systemResolvers = "system"
+
+func (a *app) probeResolvers(ctx context.Context, which string) (problems []feature.Problem, err error) {
+	servers, err := a.NameServers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	addresses := []string{which}
+	if which == systemResolvers {
+		config, err := mdns.ClientConfigFromFile("/etc/resolv.conf")
+		if err != nil {
+			return nil, fmt.Errorf("--probe-resolver system: %w", err)
+		}
+		if len(config.Servers) == 0 {
+			return nil, errors.New("--probe-resolver system: /etc/resolv.conf lists no name server")
+		}
+		addresses = nil
+		for _, server := range config.Servers {
+			addresses = append(addresses, net.JoinHostPort(server, config.Port))
+		}
+	}
+	for _, address := range addresses {
+		resolver := connprobe.Resolver{
+			Address:    address,
+			Region:     servers.GetRegion(),
+			Zone:       servers.GetZone(),
+			TTL:        servers.GetTtl(),
+			IsOfSystem: which == systemResolvers,
+		}
+		problems = append(problems, resolver.Try(ctx).Examine(nil)[0].Problems...)
+		a.Progress("tested the resolver " + address)
+	}
+	return problems, nil
 }
 
 // runProbe probes the clusters, and adds the findings to all.

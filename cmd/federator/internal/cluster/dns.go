@@ -30,8 +30,8 @@ func (d *dnsFlags) flags(f *pflag.FlagSet) {
 }
 
 func (a *app) dnsCmd() *cobra.Command {
-	cmd := usage.Parent("dns", "Add or remove the forwarding rule in a cluster's DNS")
-	cmd.AddCommand(a.dnsInstallCmd(), a.dnsRemoveCmd())
+	cmd := usage.Parent("dns", "Make resolvers forward the federation's zone")
+	cmd.AddCommand(a.dnsConfigCmd(), a.dnsInstallCmd(), a.dnsRemoveCmd())
 	return cmd
 }
 
