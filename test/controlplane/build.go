@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -104,6 +105,12 @@ func (p Programs) Version() string {
 // the other.
 func BuildPrograms(ctx context.Context, progress io.Writer) (Programs, error) {
 	return buildPrograms(ctx, toolsets(), progress)
+}
+
+// BuildCoreDNS is like [BuildPrograms], and returns the path of CoreDNS.
+func BuildCoreDNS(ctx context.Context, progress io.Writer) (string, error) {
+	programs, err := buildPrograms(ctx, slices.DeleteFunc(toolsets(), func(s toolset) bool { return s.module != dnsModule }), progress)
+	return programs[dnsModule], err
 }
 
 func buildPrograms(ctx context.Context, sets []toolset, progress io.Writer) (Programs, error) {

@@ -37,14 +37,14 @@ func (r *replicaDNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 
 // startCoreDNS runs CoreDNS with a forwarding rule, and returns its address.
 func startCoreDNS(t *testing.T, to netip.Addr) string {
-	programs, err := buildPrograms(t.Context(), slices.DeleteFunc(toolsets(), func(s toolset) bool { return s.module != dnsModule }), os.Stderr)
+	program, err := BuildCoreDNS(t.Context(), os.Stderr)
 	must.OK(t, err)
 	free, err := net.ListenPacket("udp", "127.0.0.1:0")
 	must.OK(t, err)
 	must.OK(t, free.Close())
 	port, file := strconv.Itoa(free.LocalAddr().(*net.UDPAddr).Port), filepath.Join(t.TempDir(), "Corefile")
 	must.OK(t, os.WriteFile(file, []byte(clusterdns.Stub{Zone: "clusterset.local", Port: port, To: []netip.Addr{to}}.Block()), 0o600))
-	cmd := exec.CommandContext(t.Context(), programs[dnsModule], "-conf", file)
+	cmd := exec.CommandContext(t.Context(), program, "-conf", file)
 	must.OK(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	return free.LocalAddr().String()

@@ -144,6 +144,9 @@ var debianPackages = map[string]string{
 	"runc":            "runc",
 	"softhsm2-util":   "softhsm2",
 	"systemd-analyze": "systemd",
+	"unbound":         "unbound",
+	"dnsmasq":         "dnsmasq-base",
+	"musl-gcc":        "musl-tools",
 	"valgrind":        "valgrind",
 }
 
@@ -158,6 +161,7 @@ func steps() []step {
 		withGdnsd = slices.Concat(nodes, []string{"gdnsd"})
 		measuring = slices.Concat(nodes, []string{"nsd", "dnsperf", "nginx", "valgrind"})
 		acme      = []string{"pebble", "lego", "nsupdate", "/usr/lib/python3/dist-packages/certbot_dns_rfc2136"}
+		resolvers = []string{"unbound", "dnsmasq", "nginx", "haproxy", "gcc", "musl-gcc", "javac", "systemd-analyze"}
 		servers   = slices.Concat(network, []string{"openssl", "nginx", "haproxy", "gdnsd", "prometheus", "javac", "mvn", "/usr/lib/postgresql/*/bin/initdb"})
 	)
 	const (
@@ -189,6 +193,7 @@ func steps() []step {
 		{name: "machines", suites: "machines", waits: true, needs: network},
 		{name: "ingress", suites: "ingress changes", skip: timeLimits, needs: slices.Concat(ingress, []string{"chromium"})},
 		{name: "ingress-faults", suites: "ingress", run: timeLimits, waits: true, needs: tools},
+		{name: "resolvers", suites: "resolvers", waits: true, needs: slices.Concat(network, resolvers)},
 		{name: "servers", suites: "servers", needs: servers},
 		{name: "xds", suites: "xds", needs: slices.Concat(network, []string{"mvn", "javac"})},
 		{name: "traffic", suites: "traffic", needs: network},
