@@ -146,9 +146,14 @@ func (f *follower) isPastAdmission() bool {
 	return listed || f.keepsCache || isRestored
 }
 
-// advanceClock gives the catalog the time, with which it expires evacuations, maintenance and unconfirmed health changes.
+// advanceClock gives the catalog the time, with which it advances drills, and expires evacuations, maintenance and unconfirmed
+// health changes.
 func (f *follower) advanceClock(ctx context.Context) error {
-	for wait.Poll(ctx, 200*time.Millisecond) {
+	for round := 0; wait.Poll(ctx, 100*time.Millisecond); round++ {
+		if round%2 == 0 {
+			f.catalog.Tick(time.Now()) // cheaper, and enough for drills
+			continue
+		}
 		f.catalog.SetWallClock(f.now(), time.Now())
 		f.catalog.Advance(time.Now())
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/host/sockets"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/exchange"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
@@ -42,7 +43,7 @@ func openNetwork(ctx context.Context, s *storage) (*network, error) {
 	if err := r.openGossip(ctx); err != nil {
 		return nil, err
 	}
-	r.reach = &reach{members: r.members, gossip: r.gossip, importer: r.importer}
+	r.reach = &reach{members: r.members, gossip: r.gossip, importer: r.importer, changed: make(chan struct{}, 1)}
 	r.exchange = &exchange.Exchange{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive}
 	r.authority = &registry.Registry{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs,
@@ -90,12 +91,13 @@ func (r *network) openGossip(ctx context.Context) error {
 		Conn: conn, Advertise: advertise, PeerAddress: self.PeerAddress,
 		Keyring: r.keystore.Ring, Dial: dial, Listener: r.port.Listener(port.Gossip), Proven: peerReplica,
 		DialReplica: r.addrs.DialGossip,
-		Refuses:     addresses.Refuses, // refused TCP connections reveal a stopped region sooner
 		Peers:       r.members.All, Allowed: r.members.Allowed, Shut: isolatedByDrill,
 		StreamEvidence: r.importer.Evidence, Synced: r.importer.Synced, Starting: r.members.IsStarting,
 		ApplyHealth: func(d catalog.HealthDelta) []catalog.HealthChange { return r.catalog.ApplyHealth(d, time.Now()) },
 		Pending:     r.catalog.PendingHealth,
 		Digest:      r.catalog.HealthDigests,
+		OnReach:     func(gossip.Reach) { wait.Wake(r.reach.changed) },
+		OnRTT:       func(string, time.Duration) { wait.Wake(r.reach.changed) },
 		OnReply:     r.closeWatch.Replied,
 		WallClock:   r.wallClock,
 		Logger:      r.log, Registerer: r.metrics,

@@ -15,6 +15,7 @@ type reach struct {
 	members  *membership.Members
 	gossip   *gossip.Gossip
 	importer *replication.Importer
+	changed  chan struct{} // signals a change of the heartbeats' results
 }
 
 // Reach reports whether each other region is unreachable, and whether all of them are.

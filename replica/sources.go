@@ -52,6 +52,7 @@ func (r *sources) openPublisher() error {
 	r.observer = reachability.New(r.catalog, r.reach, r.drills.UnlessCutOff(checkOnce), r.log)
 	r.observer.Tunnels = r.tunnelTo
 	r.observer.SilentClusters = r.reach.silentClusters
+	r.observer.Changed = r.reach.changed
 	r.observer.InOwnRegion = checkOnce
 	r.closeWatch.Catalog, r.closeWatch.Heartbeats, r.closeWatch.Probe = r.catalog, r.gossip, r.observer.Probe
 	r.closeWatch.HasSubscribers = func() bool { return r.kube != nil || r.xds.HasClients() }

@@ -1,7 +1,6 @@
 package addresses
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -10,7 +9,6 @@ import (
 	"syscall"
 
 	"github.com/federator/federator/internal/host/interfaces"
-	"github.com/federator/federator/internal/host/sockets"
 )
 
 // portOwner finds the process that listens at an address, like [interfaces.HolderOf].
@@ -63,13 +61,4 @@ func failedAddress(address string, err error) netip.AddrPort {
 	}
 	at, _ := netip.ParseAddrPort(address)
 	return at
-}
-
-// Refuses reports whether a host answers that nothing listens at a TCP address. A timeout or a missing route is no such answer.
-func Refuses(ctx context.Context, address string) bool {
-	conn, err := sockets.Dial(ctx, "tcp", address)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return errors.Is(err, syscall.ECONNREFUSED)
 }

@@ -28,6 +28,8 @@ import (
 type Heartbeats interface {
 	// Beat sends a heartbeat to a region. Its reply must be passed to [Watcher.Replied].
 	Beat(region string)
+	// Refused notes that the region's endpoints in use have all refused a connection.
+	Refused(region string)
 	// Unheard returns for how long no replica of the local region has heard from each other region.
 	Unheard() map[string]time.Duration
 }

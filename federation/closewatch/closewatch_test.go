@@ -37,6 +37,8 @@ type network struct {
 	now   faults
 	since time.Time
 	beats int
+	// refusals counts the calls of Refused.
+	refusals int
 }
 
 func (n *network) set(f faults) {
@@ -60,6 +62,12 @@ func (n *network) Beat(region string) {
 			n.Replied(region)
 		}
 	})
+}
+
+func (n *network) Refused(string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.refusals++
 }
 
 func (n *network) Unheard() map[string]time.Duration {

@@ -70,15 +70,17 @@ type watch struct {
 	stage   verdict.Stage
 	// unheard are the regions to which the current detour must not lead.
 	unheard []string
-	// These are the times of the latest event of each kind. advanced is how far silence has counted.
-	advanced, beaten, probed, sampled, evidence time.Time
+	// advanced is the running time up to which silence has counted.
+	advanced time.Duration
+	// These are the times of the latest event of each kind.
+	probed, sampled, evidence time.Time
 }
 
 // run watches the region whenever it is in use, until ctx ends.
 func (r *Region) run(ctx context.Context) {
 	var probing sync.WaitGroup
 	defer probing.Wait()
-	w := &watch{Region: r, advanced: time.Now()}
+	w := &watch{Region: r}
 	w.probes = probes{watcher: r.watcher, region: r.name, running: &probing, results: make(chan result)}
 	for {
 		select {
@@ -97,13 +99,16 @@ func (w *watch) follow(ctx context.Context, first catalog.ServiceName) {
 	ctx, endProbes := context.WithCancel(ctx)
 	defer endProbes()
 	defer w.enter(verdict.Calm)
-	w.silence.Restart(time.Since(w.advanced))
-	w.advanced, w.evidence = time.Now(), time.Now()
+	running := wait.ClockOf(ctx)
+	defer running.Watch(verdict.Beat)() // a pause of this process counts as one heartbeat
+	w.silence.Restart(w.advance(running))
+	w.evidence = time.Now()
 	drain(w.replied)
 	drain(w.broke)
 	w.probes.targets = nil
 	w.sample(ctx, first)
 	wantsSample := false
+	beat := time.After(0)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for time.Since(w.sampled) < idleAfter {
@@ -112,6 +117,9 @@ func (w *watch) follow(ctx context.Context, first catalog.ServiceName) {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
+		case <-beat:
+			w.watcher.Heartbeats.Beat(w.name)
+			beat = wait.NextPoll(ctx, w.beatInterval())
 		case <-w.replied:
 			event = w.noteReply
 		case <-w.broke:
@@ -122,7 +130,7 @@ func (w *watch) follow(ctx context.Context, first catalog.ServiceName) {
 			w.sample(ctx, service)
 			wantsSample = false
 		}
-		w.advance()
+		w.silence.Advance(w.advance(running))
 		if event != nil {
 			event()
 		}
@@ -151,12 +159,11 @@ func (w *watch) beatInterval() time.Duration {
 	return max(verdict.Beat, time.Duration(w.watcher.watched.Load())*time.Second/maxBeatsPerSecond)
 }
 
-// advance counts the time since the last call. The watch wakes up for each heartbeat, so a longer time is a pause of this process,
-// and counts as one heartbeat.
-func (w *watch) advance() {
-	now := time.Now()
-	w.silence.Advance(min(now.Sub(w.advanced), w.beatInterval()))
-	w.advanced = now
+// advance returns the running time since its last call.
+func (w *watch) advance(running *wait.Clock) time.Duration {
+	ran := running.Now() - w.advanced
+	w.advanced += ran
+	return ran
 }
 
 func (w *watch) noteReply() {
@@ -177,16 +184,13 @@ func (w *watch) noteResult(r result) {
 		w.vouch(r.began)
 	case w.probes.allRefuseSince(w.evidence):
 		w.silence.Refuse()
+		w.watcher.Heartbeats.Refused(w.name)
 	}
 }
 
-// act sends what is due, and enters the stage that the silence calls for. It returns the time until it must be called again.
+// act starts the probes that are due, and enters the stage that the silence calls for. It returns the time until it must be called again.
 func (w *watch) act(ctx context.Context) time.Duration {
 	now := time.Now()
-	if now.Sub(w.beaten) >= w.beatInterval() {
-		w.beaten = now
-		w.watcher.Heartbeats.Beat(w.name)
-	}
 	if w.silence.NeedsProbes() {
 		// While another replica hears the region, only this one's path is broken. It may have got the last packet before a fault.
 		if age, known := w.watcher.Heartbeats.Unheard()[w.name]; known && now.Add(-age).Sub(w.evidence) > 2*verdict.Beat {
@@ -203,7 +207,7 @@ func (w *watch) act(ctx context.Context) time.Duration {
 	} else {
 		w.enter(w.silence.Stage(w.probes.anyProven()))
 	}
-	return w.silence.UntilChange(w.beatInterval() - now.Sub(w.beaten))
+	return w.silence.UntilChange(sampleEvery)
 }
 
 // enter tells the catalog and the waiting queries of a stage. A detour is in the catalog before its doubt can end, and leaves it first.

@@ -17,9 +17,9 @@ import (
 
 const (
 	// AnnounceEvery is how often a replica reports its log index to the leader.
-	AnnounceEvery = 300 * time.Millisecond
+	AnnounceEvery = 500 * time.Millisecond
 	// leaderAnnounces is how many rounds the leader skips between its own announcements.
-	leaderAnnounces = 10
+	leaderAnnounces = 6
 	// announceValid is how long an announcement stays valid.
 	announceValid = 3 * time.Second
 )

@@ -35,9 +35,6 @@ type Config struct {
 	// DialReplica replaces Dial if either replica is TCP-only, which it is if its gossip
 	// address has [TCPOnlyPort]. It may reach the peer at another address. Optional.
 	DialReplica func(ctx context.Context, peer NodeName, address string) (net.Conn, error)
-	// Refuses reports whether the host of a TCP address refuses a connection. A region whose replicas all do is
-	// detected sooner. Optional.
-	Refuses func(ctx context.Context, address string) bool
 	// Proven returns the authenticated replica at the other end of a stream from Dial or
 	// Listener. ok is false if that is unknown. Optional.
 	Proven func(net.Conn) (region, name string, ok bool)
@@ -64,7 +61,7 @@ type Config struct {
 	Pending     func(cluster string) []catalog.HealthChange
 	Digest      func() []catalog.HealthDigest
 
-	// OnReach is called when the reachability of a region changes, and OnRTT when a round-trip
+	// OnReach is called when the reachability of a region or a cluster changes, and OnRTT when a round-trip
 	// time changes noticeably. Both are called from one goroutine. Optional.
 	OnReach func(Reach)
 	OnRTT   func(region string, rtt time.Duration)

@@ -18,7 +18,7 @@
 // Within a region, each replica sends each other replica five per second.
 //
 // Heartbeats measure round-trip times, clock skew and the liveness of local replicas.
-// Package verdict uses them to decide whether another region is reachable. Local
+// Package verdict uses them to decide whether another region, or one of its clusters, is reachable. Local
 // replicas include their observations in their replies, so each decision uses the data
 // of the whole region.
 //

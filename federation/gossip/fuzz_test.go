@@ -18,7 +18,7 @@ import (
 var (
 	someNode    = NodeName{"eu-central", "r1"}
 	someVersion = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 7}
-	someRequest = heartbeatRequest{Seq: 9, Nonce: 77, From: someNode, Sent: 1234567890, Room: 100}
+	someRequest = heartbeatRequest{Seq: 9, Nonce: 77, From: someNode, Sent: 1234567890, ReplySize: 100}
 	someReply   = heartbeatReply{
 		Seq: 9, Nonce: 77, From: someNode, Sent: 1, Received: 2, Answered: 3,
 		Summaries: []summary{{Region: "us-west", Age: 150 * time.Millisecond, Sent: 15, Answered: 12}},
@@ -130,7 +130,7 @@ func FuzzEchoesNeverPanicAndAreNeverAmplified(f *testing.F) {
 		if r, err := decodeReply(b); err == nil {
 			o.reply(now, int64(now), r)
 		}
-		o.detectFailures(now, func(string) (time.Duration, bool) { return verdict.Never, true })
+		o.detectFailures(now, 0, func(string) (time.Duration, bool) { return verdict.Never, true })
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/gossip/verdict"
 	"github.com/federator/federator/internal/wait"
 )
@@ -134,7 +135,7 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 	c.ProbeTimeout = 600 * time.Millisecond
 	c.AwarenessMaxMultiplier = 2
 	c.DisableTcpPings = true
-	c.PushPullInterval = 10 * time.Second
+	c.PushPullInterval = time.Minute // it costs a TLS handshake, and the owners repeat unconfirmed changes anyway
 	c.DeadNodeReclaimTime = time.Second
 	c.HandoffQueueDepth = 4096
 	return c
@@ -201,7 +202,10 @@ func (g *Gossip) locate(ctx context.Context, r catalog.Replica) target {
 		return target{NodeName: n, TCP: r.PeerAddress}
 	}
 	_, parseErr := netip.ParseAddrPort(r.GossipAddress)
-	return target{NodeName: n, UDP: netip.AddrPortFrom(udp.Addr().Unmap(), udp.Port()), TCP: r.PeerAddress, Named: parseErr != nil}
+	return target{
+		NodeName: n, UDP: netip.AddrPortFrom(udp.Addr().Unmap(), udp.Port()), TCP: r.PeerAddress, Named: parseErr != nil,
+		TakesShortHeartbeats: r.MaxProtocol >= raftprotocol.SafeDefaults,
+	}
 }
 
 // permitted returns the replicas in the directory that Config.Allowed accepts.

@@ -15,6 +15,8 @@ import (
 const (
 	// detectionPeriod is how often failure detection runs.
 	detectionPeriod = 120 * time.Millisecond
+	// longPause is the shortest pause of the process that the metric counts, and the most that one adds to a silence.
+	longPause = 200 * time.Millisecond
 	// maxSources limits the senders that are answered per second, and maxPerSource the replies to each.
 	maxSources   = 4096
 	maxPerSource = 64
@@ -22,27 +24,23 @@ const (
 
 // observe sends heartbeats and runs failure detection until ctx is done.
 func (g *Gossip) observe(ctx context.Context) {
-	var dials sync.WaitGroup
-	defer dials.Wait()
-	var lastDetection time.Duration
+	running := wait.ClockOf(ctx)
+	defer running.Watch(longPause)()
+	running.OnPause(func(length time.Duration) {
+		if length >= longPause {
+			g.metrics.pauses.Inc()
+		}
+	})
+	lastDetection := running.Now()
 	for wait.Poll(ctx, g.observer.nextTick()) {
 		now, wallNanos := g.readClocks()
-		g.sendHeartbeats(now, wallNanos)
-		if now-lastDetection >= detectionPeriod {
-			lastDetection = now
-			g.detectFailures(now)
-			g.dialSuspects(ctx, now, &dials)
+		for _, d := range g.observer.due(now, wallNanos) {
+			g.send(d)
 		}
-	}
-}
-
-func (g *Gossip) sendHeartbeats(now time.Duration, wallNanos int64) {
-	due, paused := g.observer.due(now, wallNanos)
-	if paused {
-		g.metrics.pauses.Inc()
-	}
-	for _, d := range due {
-		g.send(d)
+		if ran := running.Now() - lastDetection; ran >= detectionPeriod {
+			lastDetection += ran
+			g.detectFailures(now, ran)
+		}
 	}
 }
 
@@ -56,8 +54,8 @@ func (g *Gossip) send(d dispatch) {
 	}
 }
 
-func (g *Gossip) detectFailures(now time.Duration) {
-	reach, changed := g.observer.detectFailures(now, g.streamEvidence)
+func (g *Gossip) detectFailures(now, ran time.Duration) {
+	reach, changed := g.observer.detectFailures(now, ran, g.streamEvidence)
 	if changed {
 		g.metrics.reach(reach)
 		g.cfg.OnReach(reach)
@@ -129,7 +127,7 @@ func (g *Gossip) answerHeartbeat(now time.Duration, wallNanos int64, plain []byt
 		return
 	}
 	request, err := decodeRequest(plain)
-	if err != nil {
+	if err != nil || len(plain) < replySize(g.self) {
 		g.metrics.drop(dropUndecodable)
 		return
 	}

@@ -17,8 +17,9 @@ const (
 )
 
 const (
-	// replyBase is the size of the largest reply that carries no [summary]. Every request is padded to at least this size.
-	replyBase = 2 + 4 + 8 + 3*8 + 1 + 127 + 1 // header, Seq, Nonce, three clocks, length and text of From, number of summaries
+	// replyFields is the size of a reply without its name and summaries, and replyBase that with the longest name.
+	replyFields = 2 + 4 + 8 + 3*8 + 1 + 1 // header, Seq, Nonce, three clocks, length of From, number of summaries
+	replyBase   = replyFields + 127
 	// maxHeartbeat limits the plaintext of a sent heartbeat, and maxReceivedHeartbeat that of a received
 	// one.
 	maxHeartbeat         = maxPacket - 1 - sealOverhead
@@ -33,9 +34,12 @@ type heartbeatRequest struct {
 	Nonce uint64
 	From  NodeName
 	Sent  int64 // the sender's clock, in nanoseconds since the Unix epoch
-	// Room is how many bytes of summaries the answer may carry.
-	Room int
+	// ReplySize is the size to which the request is padded, and so the most that its reply may have.
+	ReplySize int
 }
+
+// replySize returns the size of a replica's reply without summaries.
+func replySize(from NodeName) int { return replyFields + len(from.Region) + 1 + len(from.Name) }
 
 type heartbeatReply struct {
 	Seq       uint32
@@ -59,28 +63,28 @@ type summary struct {
 const neverAge = time.Duration(math.MaxUint32) * time.Millisecond
 
 func encodeRequest(q heartbeatRequest) []byte {
-	size := min(replyBase+max(q.Room, 0), maxHeartbeat)
+	size := min(q.ReplySize, maxHeartbeat)
 	b := make([]byte, 0, size)
 	b = append(b, wireVersion, kindRequest)
 	b = binary.BigEndian.AppendUint32(b, q.Seq)
 	b = binary.BigEndian.AppendUint64(b, q.Nonce)
 	b = binary.BigEndian.AppendUint64(b, uint64(q.Sent))
 	b = appendText(b, q.From.String())
-	return b[:size] // the rest is zero
+	return b[:max(size, len(b))] // the rest is zero
 }
 
 func decodeRequest(b []byte) (heartbeatRequest, error) {
-	if len(b) < replyBase || len(b) > maxReceivedHeartbeat {
+	if len(b) > maxReceivedHeartbeat {
 		return heartbeatRequest{}, errUndecodable
 	}
 	r := reader{rest: b}
 	r.header(kindRequest)
 	q := heartbeatRequest{
-		Seq:   r.uint32(),
-		Nonce: r.uint64(),
-		Sent:  int64(r.uint64()),
-		From:  r.nodeName(),
-		Room:  len(b) - replyBase,
+		Seq:       r.uint32(),
+		Nonce:     r.uint64(),
+		Sent:      int64(r.uint64()),
+		From:      r.nodeName(),
+		ReplySize: len(b),
 	}
 	for _, c := range r.rest {
 		if c != 0 {

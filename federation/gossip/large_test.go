@@ -127,12 +127,12 @@ func TestHeartbeatsAreNotSharedForUnreportedRegions(t *testing.T) {
 		o.localReplicas["r1"].heard = now
 		o.localReplicas["r1"].storeSummaries(now, []summary{{Region: reported}}, o.summariesFit())
 		const wallClock = 0 // has no effect on the rate
-		due, _ := o.due(now, wallClock)
+		due := o.due(now, wallClock)
 		for _, d := range due {
 			sent[d.to.Region]++
 		}
 	}
-	if sent[reported] > 15 || sent[unreported] < 29 { // rounding may delay the 30th heartbeat
+	if sent[reported] > 16 || sent[unreported] < 29 { // the first one is extra, and rounding may delay the last
 		t.Errorf("sent %d and %d heartbeats in two seconds, want 15 and 30", sent[reported], sent[unreported])
 	}
 }

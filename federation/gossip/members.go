@@ -75,6 +75,9 @@ func (g *Gossip) Reach() (silent map[string]bool, isolated bool) {
 	return r.Silent, r.Isolated
 }
 
+// SilentClusters returns [Reach.Clusters].
+func (g *Gossip) SilentClusters() map[string]string { return g.observer.verdicts().Clusters }
+
 // RTT returns the published round-trip time to a region, 0 if not measured.
 func (g *Gossip) RTT(region string) time.Duration { return g.observer.regionRTT(region) }
 
@@ -176,7 +179,7 @@ func (o *observer) alive(name string, now time.Duration) bool {
 func (o *observer) verdicts() Reach {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return Reach{Silent: maps.Clone(o.reach.Silent), Isolated: o.reach.Isolated}
+	return Reach{Silent: maps.Clone(o.reach.Silent), Isolated: o.reach.Isolated, Clusters: maps.Clone(o.reach.Clusters)}
 }
 
 func (o *observer) regionRTT(name string) time.Duration {

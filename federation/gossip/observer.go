@@ -11,23 +11,18 @@ import (
 )
 
 const (
-	// regionRate is the number of heartbeats per second that all replicas of a region together
-	// send to each other region. localHeartbeatRate is the number that one replica sends to each
-	// other replica of its region. A region that answers gets fewer; see rate.go.
-	regionRate         = 15.0
+	// localHeartbeatRate is the number of heartbeats per second that a replica sends to each other replica of its region.
 	localHeartbeatRate = 5.0
-	// A region that has not been heard from for doubtAfter is "in doubt", and gets doubtFactor times as many heartbeats. They go
-	// equally to all its replicas, so that a single surviving replica is found before the region is declared unreachable.
-	doubtAfter  = time.Second
-	doubtFactor = 3.0
 	// localDeadAfter is how long a live replica of the local region can go without being heard
 	// from.
 	localDeadAfter = 1200 * time.Millisecond
 	// A changed round-trip time is published at most every rttPeriod.
 	rttPeriod = time.Second
-	// maxBurst caps the heartbeats that are due to a region, so that a tick after a pause sends only two. It is above 2 because a
-	// tick of 100 ms adds 1.5 at regionRate to a remainder below 1, and cutting that sum would lower the rate.
-	maxBurst = 2.5
+	// The observer sends the heartbeats that are due once per tick. It ticks every idleTickPeriod to save CPU, and every tickPeriod
+	// while a peer has been quiet for alertAfter, so that the rate for a quiet group is reached in time.
+	tickPeriod     = 40 * time.Millisecond
+	idleTickPeriod = 100 * time.Millisecond
+	alertAfter     = quietAfter - idleTickPeriod
 )
 
 // Reach is the result of this replica's failure detection for the other regions.
@@ -37,9 +32,13 @@ type Reach struct {
 	Silent map[string]bool
 	// Isolated means that all other regions are unreachable, so the fault is probably local.
 	Isolated bool
+	// Clusters has the region of each cluster whose replicas are all unreachable. It leaves out a region's only cluster.
+	Clusters map[string]string
 }
 
-func (r Reach) equal(o Reach) bool { return r.Isolated == o.Isolated && maps.Equal(r.Silent, o.Silent) }
+func (r Reach) equal(o Reach) bool {
+	return r.Isolated == o.Isolated && maps.Equal(r.Silent, o.Silent) && maps.Equal(r.Clusters, o.Clusters)
+}
 
 // observer decides which heartbeats are due, and tracks their results. It does no I/O, and takes the time as an argument: now is
 // monotonic and counts from the observer's start, and wallNanos is the wall clock in Unix nanoseconds.
@@ -56,27 +55,18 @@ type observer struct {
 	regions       map[string]*region       // the other regions, by name
 	names         []string                 // the sorted keys of regions
 	localReplicas map[string]*localReplica // the other replicas of the local region, by name
-	clusters      map[string]*cluster      // by name; see clusters.go
+	clusters      map[string]*cluster      // by name
 	tick          time.Duration            // the time of the last tick
 	period        time.Duration            // the interval until the next tick
-	paused        time.Duration            // when the last pause ended
-	pauses        [verdict.MaxPauses]verdict.Pause
 	reach         Reach
 }
 
 type region struct {
-	name         string
-	peers        []*peer // ordered by name
-	peerSelector peerSelector
-	credit       float64        // a token bucket: it fills at the heartbeat rate, and each heartbeat costs 1
-	window       verdict.Window // counts the recent heartbeats and replies
-	known        time.Duration  // when this replica learned of the region, or last found it starting
-	replied      time.Duration  // the last reply to one of our heartbeats
-	streamed     time.Duration  // the last data on the replication stream; reset if the region cannot hear this one
-	dialed       time.Duration  // when its replicas were last dialed because of a silence
-	refused      time.Duration  // when the last dial began that all its replicas refused
-	state        verdict.State
-	rtt          rttFilter
+	group
+	name     string
+	streamed time.Duration // the last data on the replication stream; reset if the region cannot hear this one
+	refused  time.Duration // when its endpoints in use last refused connections
+	rtt      rttFilter
 	// published is the round-trip time that was last passed to Config.OnRTT, or 0.
 	published   time.Duration
 	publishedAt time.Duration
@@ -115,7 +105,7 @@ func newObserver(self NodeName, rules verdict.Rules, nonce func() uint64) *obser
 		regions:       map[string]*region{},
 		localReplicas: map[string]*localReplica{},
 		clusters:      map[string]*cluster{},
-		reach:         Reach{Silent: map[string]bool{}},
+		reach:         Reach{Silent: map[string]bool{}, Clusters: map[string]string{}},
 	}
 }
 
@@ -167,10 +157,11 @@ func (o *observer) addPeer(now time.Duration, p *peer) {
 	}
 	r := o.regions[p.Region]
 	if r == nil {
-		r = &region{name: p.Region, known: now, replied: verdict.Never, streamed: verdict.Never}
+		r = &region{group: newGroup(now), name: p.Region, streamed: verdict.Never}
 		o.regions[p.Region] = r
 	}
 	r.peers = append(r.peers, p)
+	p.region = &r.group
 }
 
 // prune drops the regions and local replicas that have no peer, and sorts the rest.
@@ -183,18 +174,23 @@ func (o *observer) prune() {
 	}
 }
 
-// due returns the heartbeats to send now. It must be called as often as [observer.nextTick] says. A
-// much longer gap is reported as a pause of the process.
-func (o *observer) due(now time.Duration, wallNanos int64) (list []dispatch, paused bool) {
+// due returns the heartbeats to send now. It must be called as often as [observer.nextTick] says.
+func (o *observer) due(now time.Duration, wallNanos int64) (list []dispatch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	elapsed := now - o.tick
-	paused = o.isPause(elapsed)
-	if paused {
-		o.pause(verdict.Pause{From: o.tick, To: now})
-	}
 	o.tick = now
 	o.period = o.periodAt(now)
+	send := func(p *peer) { list = append(list, o.dispatch(now, wallNanos, p)) }
+	for _, sibling := range o.localReplicas {
+		sibling.credit = min(sibling.credit+localHeartbeatRate*elapsed.Seconds(), maxBurst)
+		for ; sibling.credit >= 1; sibling.credit-- {
+			send(sibling.peer)
+		}
+	}
+	for _, c := range o.clusters {
+		c.due(now, elapsed, c.lastHeard(), clusterShare, send)
+	}
 	otherSenders := o.liveLocalReplicas(now)
 	summariesFit := len(o.localReplicas) == 0 || o.summariesFit()
 	for _, r := range o.regions {
@@ -202,47 +198,42 @@ func (o *observer) due(now time.Duration, wallNanos int64) (list []dispatch, pau
 		if !summariesFit {
 			otherSenders = o.reportingReplicas(now, r.name)
 		}
-		rate, doubt := o.heartbeatRate(now, r, 1+otherSenders)
-		r.credit = min(r.credit+rate*elapsed.Seconds(), maxBurst)
-		for ; r.credit >= 1; r.credit-- {
-			r.window.Send(now)
-			list = append(list, o.dispatch(now, wallNanos, r.peerSelector.pick(now, r.peers, doubt), 0))
-		}
+		r.due(now, elapsed, o.lastHeard(r), 1+otherSenders, send)
 	}
-	summaryBytes := o.summariesSize()
-	for _, sibling := range o.localReplicas {
-		sibling.credit = min(sibling.credit+localHeartbeatRate*elapsed.Seconds(), maxBurst)
-		for ; sibling.credit >= 1; sibling.credit-- {
-			list = append(list, o.dispatch(now, wallNanos, sibling.peer, summaryBytes))
-		}
-	}
-	for _, c := range o.clusters {
-		for _, p := range c.duePeers(now, elapsed) {
-			room := 0
-			if p.Region == o.self.Region {
-				room = summaryBytes
-			}
-			list = append(list, o.dispatch(now, wallNanos, p, room))
-		}
-	}
-	return list, paused
+	return list
 }
 
-// pause records a pause. When the list is full, the two oldest pauses are merged, which can
-// only delay detection.
-func (o *observer) pause(p verdict.Pause) {
-	if o.pauses[0] != (verdict.Pause{}) {
-		o.pauses[1].From = o.pauses[0].From
-	}
-	copy(o.pauses[:], o.pauses[1:])
-	o.pauses[len(o.pauses)-1] = p
-	o.paused = p.To
+// nextTick returns the longest time between the last call of [observer.due] and the next.
+func (o *observer) nextTick() time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.period
 }
 
-// dispatch prepares one heartbeat. summaryBytes reserves room for summaries in the reply, and is 0 for a peer in another region.
-func (o *observer) dispatch(now time.Duration, wallNanos int64, p *peer, summaryBytes int) dispatch {
+func (o *observer) periodAt(now time.Duration) time.Duration {
+	for _, r := range o.regions {
+		if r.state.Silent || now-o.lastHeard(r) >= alertAfter {
+			return tickPeriod
+		}
+	}
+	for _, s := range o.localReplicas {
+		if now-s.heard >= missedFor-idleTickPeriod { // its tunnel must open in time
+			return tickPeriod
+		}
+	}
+	return idleTickPeriod
+}
+
+// dispatch prepares one heartbeat. One within the region reserves room for summaries in the reply.
+func (o *observer) dispatch(now time.Duration, wallNanos int64, p *peer) dispatch {
 	q, lost := p.send(now, wallNanos, o.nonce())
-	q.From, q.Room = o.self, summaryBytes
+	q.From = o.self
+	if p.TakesShortHeartbeats {
+		q.ReplySize = replySize(p.NodeName)
+	}
+	if p.Region == o.self.Region {
+		q.ReplySize = replyBase + o.summariesSize()
+	}
 	return dispatch{to: p.target, request: q, lost: lost}
 }
 
@@ -290,12 +281,9 @@ func (o *observer) reply(now time.Duration, wallNanos int64, r heartbeatReply) (
 	if i < 0 {
 		return 0, false
 	}
-	if rtt, ok = remote.peers[i].answer(now, wallNanos, r); ok {
-		remote.replied = now
-		remote.window.Answer(now)
-		if rtt < staleRTT {
-			remote.rtt.add(rtt)
-		}
+	rtt, ok = remote.peers[i].answer(now, wallNanos, r)
+	if ok && rtt < staleRTT {
+		remote.rtt.add(rtt)
 	}
 	return rtt, ok
 }
@@ -315,8 +303,9 @@ func (o *observer) handleLocalReply(now time.Duration, wallNanos int64, r heartb
 // streamStatus returns when a region's replication stream last delivered bytes, and whether it has caught up.
 type streamStatus func(region string) (last time.Duration, synced bool)
 
-// detectFailures applies the failure detection rules. changed reports whether the result differs from the last one.
-func (o *observer) detectFailures(now time.Duration, stream streamStatus) (reach Reach, changed bool) {
+// detectFailures applies the failure detection rules. ran is the running time since the last call. changed reports whether the
+// result differs from the last one.
+func (o *observer) detectFailures(now, ran time.Duration, stream streamStatus) (reach Reach, changed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	names := o.startedRegions(now)
@@ -330,13 +319,16 @@ func (o *observer) detectFailures(now time.Duration, stream streamStatus) (reach
 		links[i].Synced = synced
 		states[i] = r.state
 	}
-	next, isolated := o.rules.Judge(o.view(now), links, states)
-	reach = Reach{Silent: make(map[string]bool, len(names)), Isolated: isolated}
+	view := verdict.Observer{Now: now, Ran: ran, Sibling: verdict.Never}
+	for _, sibling := range o.localReplicas {
+		view.Sibling = max(view.Sibling, sibling.heard)
+	}
+	next, isolated := o.rules.Judge(view, links, states)
+	reach = Reach{Silent: make(map[string]bool, len(names)), Isolated: isolated, Clusters: o.judgeClusters(view)}
 	for i, name := range names {
 		o.regions[name].state = next[i]
 		reach.Silent[name] = next[i].Silent
 	}
-	o.judgeClusters(now)
 	changed = !reach.equal(o.reach)
 	o.reach = reach
 	return reach, changed
@@ -353,14 +345,6 @@ func (o *observer) startedRegions(now time.Duration) []string {
 		names = append(names, name)
 	}
 	return names
-}
-
-func (o *observer) view(now time.Duration) verdict.Observer {
-	v := verdict.Observer{Now: now, Paused: o.paused, Pauses: o.pauses, Sibling: verdict.Never}
-	for _, sibling := range o.localReplicas {
-		v.Sibling = max(v.Sibling, sibling.heard) // when any other replica of the region was last heard from
-	}
-	return v
 }
 
 // lastHeard returns when any replica of the local region last heard from the region. If none
@@ -380,10 +364,8 @@ func (o *observer) lastHeard(r *region) time.Duration {
 
 // link combines this replica's observations of the region with those of the other live local replicas.
 func (o *observer) link(now time.Duration, r *region) verdict.Link {
-	l := verdict.Link{Evidence: o.lastHeard(r)} // the time of the last sign of life
-	l.Refuses = r.refused > l.Evidence          // all its replicas have refused a connection since then
-	l.Sent = o.rules.SentSince(&r.window, now, l.Evidence)
-	l.BackSent, l.BackAnswered = r.window.Sum(now, o.rules.Back) // the recent heartbeats, which decide whether it has recovered
+	l := r.link(o.rules, now, o.lastHeard(r))
+	l.Refuses = r.refused > l.Evidence
 	for _, sibling := range o.localReplicas {
 		if seen, ok := sibling.summaries[r.name]; ok && seen.fresh(now) {
 			l.Sent += o.rules.ShareSince(seen.recentSent, now, l.Evidence)

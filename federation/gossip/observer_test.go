@@ -51,7 +51,7 @@ func newSimNetwork(seed uint64, regions []string, replicas replicasEach) *simNet
 	var targets []target
 	for _, r := range regions {
 		for i := range replicas {
-			targets = append(targets, target{NodeName: NodeName{r, fmt.Sprintf("r%d", i)}})
+			targets = append(targets, target{NodeName: NodeName{r, fmt.Sprintf("r%d", i)}, TakesShortHeartbeats: true})
 		}
 	}
 	for _, t := range targets {
@@ -101,13 +101,14 @@ func (sim *simNetwork) names() []NodeName {
 
 func (sim *simNetwork) tick(n NodeName) {
 	o := sim.observers[n]
-	due, _ := o.due(sim.now, sim.clock(n))
+	ran := min(sim.now-o.tick, longPause) // a replica that is down is paused
+	due := o.due(sim.now, sim.clock(n))
 	slices.SortFunc(due, func(a, b dispatch) int { return compareNames(a.to.NodeName, b.to.NodeName) }) // for a deterministic order
 	for _, d := range due {
 		sim.send(n, d.to.NodeName, encodeRequest(d.request))
 	}
 	syncedStream := func(region string) (time.Duration, bool) { return sim.stream(n, region), true }
-	if reach, changed := o.detectFailures(sim.now, syncedStream); changed {
+	if reach, changed := o.detectFailures(sim.now, ran, syncedStream); changed {
 		for r, silent := range reach.Silent {
 			if silent {
 				sim.verdicts = append(sim.verdicts, fmt.Sprintf("%s finds %s silent", n, r))
@@ -203,8 +204,7 @@ func TestObserverLearnsFromLocalReplicasAfterRestart(t *testing.T) {
 	}
 	o := newObserver(recreated, verdict.Standard(), sim.rng.Uint64)
 	o.setPeers(sim.now, targets)
-	o.tick, o.paused = sim.now, sim.now // a real observer's clock would start at zero, but the simulation's keeps running
-	o.pauses[0] = verdict.Pause{From: sim.now, To: sim.now}
+	o.tick = sim.now // a real observer's clock would start at zero, but the simulation's keeps running
 	sim.observers[recreated] = o
 	sim.verdicts = nil
 	sim.run(t, time.Second)
@@ -378,7 +378,7 @@ func TestObserverForgetsRemovedRegion(t *testing.T) {
 	o.setPeers(0, []target{{NodeName: NodeName{"eu", "r0"}}, {NodeName: NodeName{"us", "r1"}}})
 	o.setPeers(0, nil)
 	syncedStream := func(string) (time.Duration, bool) { return 0, true }
-	if reach, _ := o.detectFailures(time.Second, syncedStream); len(reach.Silent) != 0 || reach.Isolated {
+	if reach, _ := o.detectFailures(time.Second, time.Second, syncedStream); len(reach.Silent) != 0 || reach.Isolated {
 		t.Errorf("got %+v, want no regions and no isolation", reach)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/gossip/verdict"
 )
 
 // maxSafePayload is the largest UDP payload that fits the minimum MTU of IPv6.
@@ -79,5 +80,18 @@ func TestLargePacketsOfOlderReleasesAreAccepted(t *testing.T) {
 	}
 	if reply := encodeReply(someReply, len(old)); len(reply)+1+sealOverhead > maxSafePayload {
 		t.Errorf("got a reply of %d bytes, want at most %d with its type byte and encryption", len(reply), maxSafePayload)
+	}
+}
+
+// A request is as long as its reply, so that it amplifies nothing. Release 0.7 needs the length of the longest possible reply.
+func TestRequestIsPaddedToItsReply(t *testing.T) {
+	reply := encodeReply(heartbeatReply{From: someNode}, maxHeartbeat)
+	for takesShort, want := range map[bool]int{true: len(reply), false: replyBase} {
+		o := newObserver(NodeName{"us", "r0"}, verdict.Standard(), randomNonce)
+		o.setPeers(0, []target{{NodeName: someNode, TakesShortHeartbeats: takesShort}})
+		d, _ := o.beat(0, 0, someNode.Region)
+		if got := len(encodeRequest(d.request)); got != want {
+			t.Errorf("takes short heartbeats: %t: the request has %d bytes, want %d", takesShort, got, want)
+		}
 	}
 }

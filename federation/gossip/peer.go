@@ -15,11 +15,8 @@ const (
 	// A reply that takes longer than staleRTT is not used as a sample, because it waited in a
 	// buffer while a process was paused.
 	staleRTT = 3 * time.Second
-	// answeringWindow is how recently a peer must have replied to stay in the round-robin selection.
+	// answeringWindow is how recently a peer that has missed a heartbeat must have replied to stay in the round-robin selection.
 	answeringWindow = 3 * time.Second
-	// With more than crowdedRegion replicas in a region, a healthy peer may not get a heartbeat within answeringWindow. It then
-	// counts as answering until it misses one.
-	crowdedRegion = 5
 	// One heartbeat in retryTurn goes to a peer that does not reply.
 	retryTurn = 8
 )
@@ -31,21 +28,24 @@ type target struct {
 	TCP string
 	// Named is true if the UDP address was resolved from a host name.
 	Named bool
+	// TakesShortHeartbeats is false for release 0.7, which drops a request that is shorter than replyBase.
+	TakesShortHeartbeats bool
 }
 
 // peer holds the heartbeat state of another replica. Points in time are durations on the local monotonic clock. An int64 clock
 // is a wall clock in Unix nanoseconds.
 type peer struct {
 	target
-	cluster   *cluster      // nil unless its cluster is watched
-	lastHeard time.Duration // the time of the last reply, or verdict.Never
-	lastLate  time.Duration // the same for late replies over UDP; see slowpeer.go
-	rtt       rttFilter
-	skew      skewFilter
-	clock     peerClock
-	seq       uint32
-	sent      [maxOutstanding]sentHeartbeat // a ring, indexed by sequence number
-	seen      int64                         // the newest timestamp in a request from this peer, to detect replays
+	// region is nil in the local region, and cluster unless it is judged.
+	region, cluster *group
+	lastHeard       time.Duration // the time of the last reply, or verdict.Never
+	lastLate        time.Duration // the same for late replies over UDP; see slowpeer.go
+	rtt             rttFilter
+	skew            skewFilter
+	clock           peerClock
+	seq             uint32
+	sent            [maxOutstanding]sentHeartbeat // a ring, indexed by sequence number
+	seen            int64                         // the newest timestamp in a request from this peer, to detect replays
 	// missed counts the heartbeats sent since the last reply. The first of them was sent at
 	// missedAt.
 	missed   int
@@ -72,12 +72,17 @@ func (p *peer) send(now time.Duration, clock int64, nonce uint64) (q heartbeatRe
 		p.missedAt = now
 	}
 	p.missed++
-	p.cluster.sent(now)
+	for _, g := range []*group{p.region, p.cluster} {
+		if g != nil {
+			g.window.Send(now)
+			g.credit = max(g.credit-1, 0)
+		}
+	}
 	p.seq++
 	slot := &p.sent[p.seq%maxOutstanding]
 	lost = slot.waiting
 	*slot = sentHeartbeat{seq: p.seq, nonce: nonce, at: now, clock: clock, waiting: true}
-	return heartbeatRequest{Seq: p.seq, Nonce: nonce, Sent: clock}, lost
+	return heartbeatRequest{Seq: p.seq, Nonce: nonce, Sent: clock, ReplySize: replyBase}, lost
 }
 
 // answer matches a reply to its request and returns the round-trip time. It returns false for
@@ -89,7 +94,12 @@ func (p *peer) answer(now time.Duration, clock int64, r heartbeatReply) (rtt tim
 	}
 	slot.waiting = false
 	p.missed = 0
-	p.cluster.answered(now)
+	for _, g := range []*group{p.region, p.cluster} {
+		if g != nil {
+			g.window.Answer(now)
+			g.replied = now
+		}
+	}
 	rtt = max(now-slot.at, 0)
 	p.lastHeard = now
 	if rtt < staleRTT {
@@ -135,18 +145,16 @@ func (f *skewFilter) estimate() time.Duration {
 	return best.ahead
 }
 
-// peerSelector selects the next peer of a region for a heartbeat, in round-robin order. Peers that
+// peerSelector selects the next peer of a group for a heartbeat, in round-robin order. Peers that
 // do not reply are selected less often, so that a failed replica does not dilute the samples.
-// While the whole region has stopped replying (doubt), all peers are selected equally.
 type peerSelector struct {
 	turn int // counts the calls of pick
 	next int // the index after which the next search begins
 }
 
-func (r *peerSelector) pick(now time.Duration, peers []*peer, doubt bool) *peer {
-	crowded := len(peers) > crowdedRegion
-	answers := func(p *peer) bool { return now-p.lastHeard < answeringWindow || crowded && p.missed == 0 }
-	selectEqually := doubt || !slices.ContainsFunc(peers, answers)
+func (r *peerSelector) pick(now time.Duration, peers []*peer, equally bool) *peer {
+	answers := func(p *peer) bool { return now-p.lastHeard < answeringWindow || p.missed == 0 }
+	selectEqually := equally || !slices.ContainsFunc(peers, answers)
 	r.turn++
 	wantAnswering := r.turn%retryTurn != 0
 	for range peers {

@@ -15,10 +15,10 @@ func TestRoundTripTimeIgnoresDelayedHeartbeats(t *testing.T) {
 	o.setPeers(0, []target{{NodeName: far}})
 	now := time.Duration(0)
 	// measure simulates heartbeats that are answered after rtt, and returns the published estimate.
-	const wallNanos, summaryBytes = 0, 0 // neither affects the round-trip time
+	const wallNanos = 0 // does not affect the round-trip time
 	measure := func(samples int, rtt time.Duration) time.Duration {
 		for range samples {
-			q := o.dispatch(now, wallNanos, o.regions[far.Region].peers[0], summaryBytes).request
+			q := o.dispatch(now, wallNanos, o.regions[far.Region].peers[0]).request
 			o.reply(now+rtt, wallNanos, heartbeatReply{Seq: q.Seq, Nonce: q.Nonce, From: far})
 			now += 2 * time.Second
 			o.rtts(now) // publishes the estimate

@@ -3,6 +3,8 @@ package gossip
 import (
 	"testing"
 	"time"
+
+	"github.com/federator/federator/federation/gossip/verdict"
 )
 
 // The observer ticks slowly while all peers answer, and switches to the fast period once a sibling or a whole region stops
@@ -25,23 +27,11 @@ func TestTicksAreFrequentOnlyDuringASilence(t *testing.T) {
 		for _, n := range lost {
 			sim.down[n] = true
 		}
-		// Ticks must be fast once the silence has lasted dialAfter, when silent peers are dialed. The silence can begin two network
+		// Ticks must be fast once the silence has lasted quietAfter, when the rate rises. The silence can begin two network
 		// delays (oneWay) late: a last reply travels to west/r1, which reports it to r0. step is the simulation's resolution.
-		sim.run(t, dialAfter+2*oneWay+step)
+		sim.run(t, quietAfter+2*oneWay+step)
 		if got := o.nextTick(); got != tickPeriod {
 			t.Errorf("%s is lost: expected a tick every %s, found %s", name, tickPeriod, got)
-		}
-	}
-}
-
-// The observer concludes from a late tick that its own process was paused. At the fast tick period of 40 ms, a gap of more than
-// 250 ms is a pause, so a tick may be 210 ms late. The same 210 ms must apply at the slower period of an idle observer.
-func TestPauseDetectionIsIndependentOfTickPeriod(t *testing.T) {
-	for _, period := range []time.Duration{tickPeriod, idleTickPeriod} {
-		o := newSimNetwork(anySeed, []string{"west"}, replicasEach(1)).observers[NodeName{"west", "r0"}]
-		o.period = period
-		if o.isPause(period+200*time.Millisecond) || !o.isPause(period+220*time.Millisecond) {
-			t.Errorf("with a tick every %s, expected a pause to begin between 200 and 220 ms after the tick was due", period)
 		}
 	}
 }
@@ -52,13 +42,13 @@ func TestHeartbeatRateWithUnevenTicks(t *testing.T) {
 	sent := 0
 	for i := range 100 {
 		now := time.Duration(i+1)*idleTickPeriod + time.Duration(i%3)*time.Millisecond
-		o.regions["east"].replied = now                  // east keeps answering
-		o.regions["east"].peers[0].missed = suspectAfter // but it misses some
+		o.regions["east"].replied = now                      // east keeps answering
+		o.regions["east"].peers[0].lastHeard = verdict.Never // but one of its replicas does not
 		const anyWallClock = 0
-		heartbeats, _ := o.due(now, anyWallClock)
+		heartbeats := o.due(now, anyWallClock)
 		sent += len(heartbeats)
 	}
-	if sent < 149 || sent > 150 { // rounding may leave the last heartbeat for the next tick
+	if sent < 150 || sent > 151 { // the first one is extra, and rounding may leave the last heartbeat for the next tick
 		t.Errorf("expected 150 heartbeats in ten seconds, found %d", sent)
 	}
 }

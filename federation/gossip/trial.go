@@ -24,7 +24,7 @@ func (g *Gossip) Try(ctx context.Context, replica NodeName, at netip.AddrPort) e
 	defer tick.Stop()
 	for seq := uint32(1); ; seq++ {
 		_, clock := g.readClocks()
-		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: g.self, Sent: clock})
+		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: g.self, Sent: clock, ReplySize: replyBase})
 		if err := g.transport.sendVia(nil, kindHeartbeat, request, at); err != nil { // no tunnel, so over UDP
 			return fmt.Errorf("UDP to %s: %w", at, err)
 		}
@@ -56,7 +56,7 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 	}
 	b := make([]byte, maxReceived)
 	for seq := uint32(1); ctx.Err() == nil; seq++ {
-		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: self, Sent: time.Now().UnixNano()})
+		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: self, Sent: time.Now().UnixNano(), ReplySize: replyBase})
 		if err := t.sendVia(nil, kindHeartbeat, request, at); err != nil { // no tunnel, so over UDP
 			return fmt.Errorf("UDP to %s: %w", at, err)
 		}

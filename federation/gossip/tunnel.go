@@ -373,7 +373,7 @@ func (g *Gossip) tryUDP(t *tunnel) bool {
 		at = current.UDP // the host name of a load balancer may have a new address
 	}
 	_, clock := g.readClocks()
-	request := encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock})
+	request := encodeRequest(heartbeatRequest{Nonce: nonce, From: g.self, Sent: clock, ReplySize: replyBase})
 	if err := g.transport.sendVia(nil, kindHeartbeat, request, at); err != nil { // nil bypasses the tunnel
 		g.log.Debug("UDP not tried", "peer", t.peer.String(), "error", err)
 	}

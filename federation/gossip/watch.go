@@ -21,8 +21,17 @@ func (o *observer) beat(now time.Duration, wallNanos int64, region string) (d di
 	if r == nil {
 		return d, false
 	}
-	r.window.Send(now)
-	return o.dispatch(now, wallNanos, r.peerSelector.pick(now, r.peers, now-o.lastHeard(r) > doubtAfter), 0), true
+	return o.dispatch(now, wallNanos, r.pick(now, o.lastHeard(r))), true
+}
+
+// Refused notes that a region's endpoints in use have all refused a connection. That brings the verdict on a silent region forward.
+func (g *Gossip) Refused(region string) {
+	now, _ := g.readClocks()
+	g.observer.mu.Lock()
+	defer g.observer.mu.Unlock()
+	if r := g.observer.regions[region]; r != nil {
+		r.refused = now
+	}
 }
 
 // HasReplied reports whether a replica has answered a heartbeat since this one started.

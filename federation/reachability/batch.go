@@ -43,8 +43,8 @@ func newQueue() queue {
 }
 
 // next returns the endpoints for the next sweep, and how many available ones each zone has. It leaves out those that their source has
-// closed. The first sweep is one wave of probes, so that a lost zone is found soon.
-func (q *queue) next(backends []catalog.Backend) (batch []candidate, zoneSizes map[string]int) {
+// closed.
+func (q *queue) next(backends []catalog.Backend, size int) (batch []candidate, zoneSizes map[string]int) {
 	zoneSizes = map[string]int{}
 	for _, b := range backends {
 		for i := 0; b.Set.HasTCPPort() && i < len(b.Set.Endpoints); i++ {
@@ -71,11 +71,8 @@ func (q *queue) next(backends []catalog.Backend) (batch []candidate, zoneSizes m
 	slices.SortFunc(batch, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(a.shuffle, b.shuffle))
 	})
-	limit := sweepLimit
-	if q.sweeps++; q.sweeps == 1 {
-		limit = sweepWidth
-	}
-	batch = batch[:min(len(batch), limit)]
+	q.sweeps++
+	batch = batch[:min(len(batch), size)]
 	for i := range batch {
 		q.probed[batch[i].key()] = q.sweeps
 	}

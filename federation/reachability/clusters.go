@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/source/probe"
+	"github.com/federator/federator/internal/wait"
 )
 
 // maxSweeps limits the clusters whose endpoints are being probed at one moment.
@@ -19,9 +19,10 @@ type silentCluster struct {
 	region string
 	since  time.Time
 	stop   context.CancelFunc
-	// answering and responders are from the last sweep: how many endpoints pass their probes, and some of them.
+	// reach is the verdict of the sweeps: ControlPlaneLost while an endpoint answers, Out while none does, and Silent until that is known.
+	reach catalog.Reach
+	// answering is how many endpoints pass their probes.
 	answering  int
-	responders []probe.Target
 	hasResults bool
 }
 
@@ -56,7 +57,7 @@ func (o *Observer) followClusters(replicaCtx context.Context, silentRegions map[
 			continue
 		}
 		ctx, stop := context.WithCancel(replicaCtx)
-		o.clusters[name] = &silentCluster{region: region, since: time.Now(), stop: stop}
+		o.clusters[name] = &silentCluster{region: region, since: time.Now(), stop: stop, reach: catalog.Silent}
 		sweeps.Go(func() { o.sweepCluster(ctx, replicaCtx, region, name) })
 	}
 }
@@ -74,26 +75,43 @@ func (o *Observer) HasSwept(cluster string) bool {
 	return o.clusters[cluster] != nil && o.clusters[cluster].hasResults
 }
 
-// noteAnswers records the result of a sweep, unless the cluster has come back meanwhile.
-func (o *Observer) noteAnswers(ctx context.Context, cluster string, answering int, responders []probe.Target) {
+// noteSweep records the result of a sweep, unless the cluster has come back meanwhile. reach is Silent if the sweep proves nothing.
+func (o *Observer) noteSweep(ctx context.Context, cluster string, reach catalog.Reach, f *findings) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if c := o.clusters[cluster]; c != nil && ctx.Err() == nil {
-		c.answering, c.responders = answering, responders
-		c.hasResults = true
+	c := o.clusters[cluster]
+	if c == nil || ctx.Err() != nil {
+		return
+	}
+	c.answering = f.answering()
+	c.hasResults = f.states != nil
+	if reach != catalog.Silent && reach != c.reach {
+		c.reach = reach
+		wait.Wake(o.Changed)
 	}
 }
 
-// responders returns some endpoints of a region that answered in the last sweeps.
-func (o *Observer) responders(region string) (all []probe.Target) {
+// sweptReach returns the verdict on a silent region. One endpoint that answers keeps it from being out. Silent means undecided.
+func (o *Observer) sweptReach(region string) catalog.Reach {
+	var all []catalog.Reach
 	o.mu.Lock()
-	defer o.mu.Unlock()
 	for _, c := range o.clusters {
 		if c.region == region {
-			all = append(all, c.responders...)
+			all = append(all, c.reach)
 		}
 	}
-	return slices.Clip(all[:min(len(all), maxResponders)])
+	o.mu.Unlock()
+	if len(all) == 0 { // there is nothing to probe
+		if via, reach := (&prober{Observer: o, region: region}).chooseRoute(); via == nil {
+			return reach
+		}
+	}
+	for _, reach := range []catalog.Reach{catalog.ControlPlaneLost, catalog.Silent} {
+		if slices.Contains(all, reach) {
+			return reach
+		}
+	}
+	return catalog.Out
 }
 
 // Answering returns how many endpoints of an unreachable region have answered this replica's probes.
@@ -104,9 +122,6 @@ func (o *Observer) Answering(region string) (n int) {
 		if c.region == region {
 			n += c.answering
 		}
-	}
-	if o.verdicts[region] == catalog.ControlPlaneLost { // one has answered, even if no sweep has reached it yet
-		return max(1, n)
 	}
 	return n
 }

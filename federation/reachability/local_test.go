@@ -26,10 +26,10 @@ func TestLocalErrorsDoNotTakeARegionOrItsEndpointsOut(t *testing.T) {
 			return nil
 		}
 		const services, endpointsEach = 2, 2
-		o := New(testcatalog.Region(t, services, endpointsEach), fixedRTTGossip(0), once, slog.New(slog.DiscardHandler))
+		o := New(testcatalog.Region(t, services, endpointsEach), silentGossip{}, once, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go o.investigate(ctx, "r") // probes the endpoints of region r, as if its replicas had become unreachable
+		go func() { _ = o.Run(ctx) }()
 		for _, step := range []struct {
 			errno syscall.Errno
 			want  catalog.Reach

@@ -29,6 +29,8 @@ type Observer struct {
 	Tunnels Tunnels
 	// SilentClusters returns the region of each cluster that has no reachable replica. It may be nil. Set it before Run.
 	SilentClusters func() map[string]string
+	// Changed signals that the results of Gossip or SilentClusters have changed. It has a buffer of one, and may be replaced before Run.
+	Changed chan struct{}
 	// InOwnRegion probes an endpoint of this replica's region. The default is the function that New got.
 	InOwnRegion func(context.Context, probe.Target) error
 
@@ -36,66 +38,91 @@ type Observer struct {
 	gossip   Gossip
 	once     func(context.Context, probe.Target) error
 	log      *slog.Logger
-	clock    func() time.Time // used to detect pauses of this process
-	warn     rate.Sometimes   // limits the log lines about local errors
-	sweeping chan struct{}    // has a value for each sweep in progress
+	warn     rate.Sometimes // limits the log lines about local errors
+	sweeping chan struct{}  // has a value for each sweep in progress
 	// staleClusters is what the catalog last got. Only Run uses it.
 	staleClusters map[string]string
 
-	mu             sync.Mutex
-	verdicts       map[string]catalog.Reach // the state of each unreachable region
-	since          map[string]time.Time
-	clusters       map[string]*silentCluster     // by name
-	investigations map[string]context.CancelFunc // stops the probing of such a region's endpoints
-	published      catalog.Reachability
+	mu        sync.Mutex
+	verdicts  map[string]catalog.Reach // the state of each unreachable region
+	since     map[string]time.Time
+	clusters  map[string]*silentCluster // by name
+	published catalog.Reachability
 }
 
 // New returns an observer that reports to the catalog. The function once probes an endpoint one time.
 func New(c *catalog.Catalog, p Gossip, once func(context.Context, probe.Target) error, log *slog.Logger) *Observer {
-	return &Observer{catalog: c, gossip: p, once: once, log: log, clock: time.Now, warn: rate.Sometimes{Interval: 10 * time.Second},
-		verdicts: map[string]catalog.Reach{}, since: map[string]time.Time{}, clusters: map[string]*silentCluster{},
-		investigations: map[string]context.CancelFunc{}, sweeping: make(chan struct{}, maxSweeps), InOwnRegion: once}
-}
-
-// Run watches the gossip until ctx ends, and waits for the investigations it opened.
-func (o *Observer) Run(ctx context.Context) error {
-	var investigations sync.WaitGroup
-	defer investigations.Wait()
-	for wait.Poll(ctx, 100*time.Millisecond) {
-		o.catalog.Tick(time.Now()) // this loop also advances the running drills
-		silent, isolated := o.gossip.Reach()
-		for region, isSilent := range silent {
-			if isSilent {
-				o.open(ctx, region, &investigations)
-			}
-		}
-		o.closeAnswered(silent)
-		o.followClusters(ctx, silent, &investigations)
-		o.publish(isolated, time.Now())
+	return &Observer{
+		Changed:     make(chan struct{}, 1),
+		InOwnRegion: once,
+		catalog:     c,
+		gossip:      p,
+		once:        once,
+		log:         log,
+		warn:        rate.Sometimes{Interval: 10 * time.Second},
+		sweeping:    make(chan struct{}, maxSweeps),
+		verdicts:    map[string]catalog.Reach{},
+		since:       map[string]time.Time{},
+		clusters:    map[string]*silentCluster{},
 	}
-	return nil
 }
 
-// open starts an investigation of an unreachable region, unless one is running.
-func (o *Observer) open(replicaCtx context.Context, region string, investigations *sync.WaitGroup) {
+// Run follows the gossip and the sweeps until ctx ends. It also looks once a second, because clusters come and go.
+func (o *Observer) Run(ctx context.Context) error {
+	var sweeps sync.WaitGroup
+	defer sweeps.Wait()
+	for {
+		silent, isolated := o.gossip.Reach()
+		o.followClusters(ctx, silent, &sweeps)
+		o.judge(silent)
+		o.publish(isolated, time.Now())
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-o.Changed:
+		case <-wait.NextPoll(ctx, time.Second):
+		}
+	}
+}
+
+// judge updates the verdicts on the silent regions, and drops those on the regions that are back.
+func (o *Observer) judge(silent map[string]bool) {
+	found := map[string]catalog.Reach{}
+	for region, isSilent := range silent {
+		if isSilent {
+			found[region] = o.sweptReach(region)
+		}
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.investigations[region] != nil {
-		return
+	for region := range o.verdicts {
+		if !silent[region] {
+			delete(o.verdicts, region)
+			o.since[region] = time.Now()
+			o.log.Info("a region is reachable again", "peer", region)
+		}
 	}
-	ctx, cancel := context.WithCancel(replicaCtx)
-	o.investigations[region] = cancel
-	o.verdicts[region] = catalog.Silent
-	o.since[region] = time.Now()
-	o.log.Warn("the replicas of a region are unreachable; probing its endpoints", "peer", region)
-	investigations.Go(func() { o.investigate(ctx, region) })
+	for region, reach := range found {
+		switch before, known := o.verdicts[region]; {
+		case !known:
+			o.log.Warn("the replicas of a region are unreachable; probing its endpoints", "peer", region)
+		case reach == before || reach == catalog.Silent:
+			continue
+		}
+		if reach != catalog.Silent {
+			o.log.Warn("finished probing an unreachable region", "peer", region, "reach", reach)
+		}
+		o.verdicts[region] = reach
+		o.since[region] = time.Now()
+	}
 }
 
 // Silent reports whether nothing arrives from a region.
 func (o *Observer) Silent(region string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.investigations[region] != nil
+	_, isSilent := o.verdicts[region]
+	return isSilent
 }
 
 // Knows reports whether every region has a measured latency or has been found unreachable.
@@ -105,22 +132,6 @@ func (o *Observer) Knows(regions []string) bool {
 	return !slices.ContainsFunc(regions, func(region string) bool {
 		return o.published.RTT[region] == 0 && o.published.Regions[region] < catalog.ControlPlaneLost // reachable, or still being probed
 	})
-}
-
-// closeAnswered ends the investigations into regions that are back.
-func (o *Observer) closeAnswered(silent map[string]bool) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for region, cancel := range o.investigations {
-		if silent[region] {
-			continue
-		}
-		cancel()
-		delete(o.investigations, region)
-		delete(o.verdicts, region)
-		o.since[region] = time.Now()
-		o.log.Info("a region is reachable again", "peer", region)
-	}
 }
 
 // publish passes the regions' states to the catalog when they or the latencies have changed.
@@ -144,15 +155,4 @@ func (o *Observer) Since(region string) time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.since[region]
-}
-
-func (o *Observer) decide(ctx context.Context, region string, r catalog.Reach) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if ctx.Err() != nil || o.verdicts[region] == r {
-		return
-	}
-	o.verdicts[region] = r
-	o.since[region] = time.Now()
-	o.log.Warn("finished probing an unreachable region", "peer", region, "reach", r)
 }

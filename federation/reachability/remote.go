@@ -36,7 +36,7 @@ func always(context.Context) bool { return true }
 
 // chooseRoute returns the route for the next round. The second result matters only if there is no route. It is
 // then the verdict: [catalog.Out], or [catalog.Silent] if nothing can be concluded.
-func (q *investigation) chooseRoute() (*route, catalog.Reach) {
+func (q *prober) chooseRoute() (*route, catalog.Reach) {
 	cond := q.catalog.Conditions()
 	q.remote = q.remote || cond.Topology.Remote(q.region) // stays set even if the region is removed and the topology forgets it
 	q.own = q.region == cond.Region
@@ -64,7 +64,7 @@ func (q *investigation) chooseRoute() (*route, catalog.Reach) {
 
 // Probe probes one endpoint of another region, on the route and with the time that its distance requires.
 func (o *Observer) Probe(ctx context.Context, region string, t probe.Target) error {
-	q := &investigation{Observer: o, region: region}
+	q := &prober{Observer: o, region: region}
 	via, _ := q.chooseRoute()
 	if via == nil {
 		return fmt.Errorf("no route leads to region %s", region)
@@ -75,7 +75,7 @@ func (o *Observer) Probe(ctx context.Context, region string, t probe.Target) err
 var errCutOff = errors.New("a drill cuts this region off")
 
 // probeThrough runs a target's health check through a tunnel. Gateways address an endpoint by its slot, a number within its set.
-func (q *investigation) probeThrough(ctx context.Context, tunnel Tunnel, t probe.Target) error {
+func (q *prober) probeThrough(ctx context.Context, tunnel Tunnel, t probe.Target) error {
 	to, checkable := laneTarget(q.catalog.Set(q.region, t.Set), t)
 	if to.Slot == 0 || to.Port == 0 {
 		return fmt.Errorf("no tunnel leads to endpoint %s of %s", t.Endpoint, t.Set.Service)
@@ -112,7 +112,7 @@ func laneTarget(set *catalog.EndpointSet, t probe.Target) (to catalog.LaneTarget
 
 // backends returns the sets of a cluster that probes can reach. Tunnels do not lead to sets without
 // slots, which are the headless ones and those with only UDP ports.
-func (q *investigation) backends(cluster string) []catalog.Backend {
+func (q *prober) backends(cluster string) []catalog.Backend {
 	all := q.catalog.Backends(q.region, cluster)
 	if !q.remote {
 		return all

@@ -117,6 +117,7 @@ func TestRegionInAnotherNetworkIsProbedThroughAGateway(t *testing.T) {
 		}, slog.New(slog.DiscardHandler))
 		o.Tunnels = far.tunnels
 		go func() { _ = o.Run(t.Context()) }()
+		time.Sleep(sweepEvery / 2) // the steps begin between two sweeps
 		// Silent means that the endpoints have not been probed yet, ControlPlaneLost that one answers, and Out that none does.
 		// An endpoint keeps its last health while no probe can get through. status has the answer in each slot, or "" for none.
 		for _, step := range []struct {

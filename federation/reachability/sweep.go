@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/source/probe"
 )
 
-// One endpoint that answers shows only that a region is not out. It may be a managed database that has outlived all of the
+// A silent region is out unless one of its endpoints answers. That one may be a managed database that has outlived all of the
 // region's machines. Sweeps therefore probe every endpoint, and withdraw those that fail, whatever the verdict on the region is.
 // Each cluster is swept by itself, so the same code serves for a cluster that is lost in a region that survives.
 
@@ -23,8 +23,6 @@ const (
 	// sweepWidth limits the concurrent probes of one round, and sweepLimit the endpoints in one sweep.
 	sweepWidth = 128
 	sweepLimit = 500
-	// maxResponders is how many endpoints that answered are asked first the next time.
-	maxResponders = 32
 )
 
 // connect stands in for the health check of a set that has none.
@@ -42,7 +40,7 @@ type result struct {
 
 // sweeper probes the endpoints of one cluster.
 type sweeper struct {
-	investigation
+	prober
 	cluster  string
 	findings findings
 	// reported has the sets whose health the catalog has got from this sweeper.
@@ -51,7 +49,7 @@ type sweeper struct {
 }
 
 func (o *Observer) newSweeper(region, cluster string) *sweeper {
-	return &sweeper{investigation: investigation{Observer: o, region: region}, cluster: cluster,
+	return &sweeper{prober: prober{Observer: o, region: region}, cluster: cluster,
 		reported: map[catalog.SetKey]bool{}, queue: newQueue()}
 }
 
@@ -78,17 +76,15 @@ func (o *Observer) sweepCluster(ctx, replicaCtx context.Context, region, cluster
 
 // sweep probes the next part of the cluster's endpoints, and tells the catalog which it found dead or alive.
 func (q *sweeper) sweep(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-		return
-	case q.sweeping <- struct{}{}:
-		defer func() { <-q.sweeping }()
-	}
-	via, _ := q.chooseRoute()
+	size, release := q.admit(ctx)
+	defer release()
+	via, reach := q.chooseRoute()
 	if via == nil {
+		q.noteSweep(ctx, q.cluster, reach, &q.findings)
 		return
 	}
-	batch, zoneSizes := q.queue.next(q.swept())
+	q.localError.Store(false)
+	batch, zoneSizes := q.queue.next(q.swept(), size)
 	var checked, unchecked []candidate
 	wasReached := map[probe.Key]bool{}
 	for _, c := range batch {
@@ -123,13 +119,33 @@ func (q *sweeper) sweep(ctx context.Context) {
 			q.queue.noteFailure(e)
 		}
 	}
-	var responders []probe.Target
-	for _, r := range results {
-		if r.ok && len(responders) < maxResponders {
-			responders = append(responders, r.Target)
+	switch {
+	case q.findings.answering() > 0 && slices.ContainsFunc(results, func(r result) bool { return r.ok }):
+		reach = catalog.ControlPlaneLost
+	case q.findings.answering() == 0 && !q.localError.Load():
+		reach = catalog.Out
+	}
+	q.noteSweep(ctx, q.cluster, reach, &q.findings)
+}
+
+// admit waits until the sweep may begin, and returns how many endpoints it probes. The first sweep decides the verdict, so it is one
+// wave of probes and never waits: while too many others run, it takes only a sample.
+func (q *sweeper) admit(ctx context.Context) (size int, release func()) {
+	release = func() { <-q.sweeping }
+	if q.queue.sweeps == 0 {
+		select {
+		case q.sweeping <- struct{}{}:
+			return sweepWidth, release
+		default:
+			return minSample, func() {}
 		}
 	}
-	q.noteAnswers(ctx, q.cluster, q.findings.answering(), responders)
+	select {
+	case q.sweeping <- struct{}{}:
+		return sweepLimit, release
+	case <-ctx.Done():
+		return 0, func() {}
+	}
 }
 
 // record adds results to the findings, and reports their sets. It returns false if the results prove nothing.

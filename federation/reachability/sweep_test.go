@@ -178,6 +178,7 @@ func TestSweepIsNotHeldUpByEndpointsBehindAFirewall(t *testing.T) {
 			t.Errorf("two checks after db-0 has failed, the healthy endpoints are %v, want %v", got, want)
 		}
 		returned.Store(true)
+		wait.Wake(o.Changed)
 		time.Sleep(500 * time.Millisecond)
 		if got, want := healthyEndpoints(o.catalog), []string{"api-0", "db-1", "db-2"}; !slices.Equal(got, want) {
 			t.Errorf("after the cluster has returned, the healthy endpoints are %v, want %v", got, want)

@@ -1,20 +1,27 @@
 package state
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
-	// heartbeatOverdue is a little more than the longest pause between two heartbeats with the default [Timing].
-	heartbeatOverdue = 75 * time.Millisecond
+	// A follower gets a heartbeat heartbeatsPerTimeout times within [Timing].Heartbeat. One is overdue if it is lateHeartbeat late.
+	heartbeatsPerTimeout = 3
+	lateHeartbeat        = 20 * time.Millisecond
 	// maxHold is the longest time for which a request is held back.
 	maxHold = time.Second
 )
 
 // idleTransport reduces the Raft traffic of an idle region, by delaying the leader's redundant requests.
+//
+// hashicorp/raft sends each follower up to ten heartbeats within its election timeout, at random times. Waking up for them is most
+// of an idle replica's CPU time, and three are enough. So each heartbeat waits for the next tick that the replica's loops share.
 //
 // Apart from its heartbeats, hashicorp/raft sends the commit index to each follower every 50 to 100 ms, whether it has
 // changed or not. A longer CommitTimeout would delay every write on the followers. So once a follower has confirmed that
@@ -29,6 +36,8 @@ const (
 // It also splits large requests into batches for slow links, and abandons the remaining batches when the leadership ends.
 type idleTransport struct {
 	*voteTransport
+	running *wait.Clock
+	every   time.Duration // the interval between heartbeats
 
 	mu        sync.Mutex
 	lastIndex uint64 // of the log, or 0 after the leadership has ended
@@ -39,21 +48,29 @@ type idleTransport struct {
 type contact struct {
 	// term and committed are those of the last request, if it had no entries and the follower has accepted it.
 	term, committed uint64
-	// lastHeartbeat is when the follower last accepted a heartbeat. overdue fires heartbeatOverdue later.
+	// lastHeartbeat is when the follower last accepted a heartbeat. overdue fires when the next one is overdue.
 	lastHeartbeat time.Time
 	overdue       *time.Timer
 	// release is closed to end the wait of a request. It is nil while none waits.
 	release chan struct{}
 }
 
-func newIdleTransport(t *voteTransport) *idleTransport {
-	return &idleTransport{voteTransport: t, followers: map[raft.ServerID]*contact{}}
+func newIdleTransport(t *voteTransport, o *Options) *idleTransport {
+	return &idleTransport{
+		voteTransport: t,
+		running:       cmp.Or(o.Running, new(wait.Clock)),
+		every:         min(o.Timing.Heartbeat, o.Timing.Lease, defaultHeartbeat) / heartbeatsPerTimeout,
+		followers:     map[raft.ServerID]*contact{},
+	}
 }
 
 // AppendEntries sends entries, the commit index or a heartbeat; see raft.Transport.
 func (t *idleTransport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
 ) error {
+	if isHeartbeat(request) {
+		time.Sleep(t.untilHeartbeat(id))
+	}
 	wasHeld := t.hold(id, request)
 	if wasHeld && t.hasLostLeadership() {
 		// Repeat the follower's last answer. Raft would log a rejection or an error, and has no use for either.
@@ -77,6 +94,17 @@ func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 	return r.PrevLogEntry == 0 && r.LeaderCommitIndex == 0 && len(r.Entries) == 0
 }
 
+// untilHeartbeat returns how long a heartbeat may wait. It does not if that would make it overdue, as after a failure.
+func (t *idleTransport) untilHeartbeat(id raft.ServerID) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	tick := t.running.UntilPoll(t.every)
+	if c := t.followers[id]; c == nil || time.Since(c.lastHeartbeat)+tick >= t.every+lateHeartbeat {
+		return 0
+	}
+	return tick
+}
+
 // isOnlyCommit reports whether a request says no more than that the follower's whole log is committed.
 func isOnlyCommit(r *raft.AppendEntriesRequest) bool {
 	return r.PrevLogEntry > 0 && r.LeaderCommitIndex == r.PrevLogEntry && len(r.Entries) == 0
@@ -88,7 +116,7 @@ func (t *idleTransport) hold(id raft.ServerID, r *raft.AppendEntriesRequest) boo
 	c := t.followers[id]
 	repeats := c != nil && isOnlyCommit(r) && r.Term == c.term && r.PrevLogEntry == c.committed
 	atEndOfLog := r.PrevLogEntry == t.lastIndex
-	if !repeats || !atEndOfLog || time.Since(c.lastHeartbeat) >= heartbeatOverdue {
+	if !repeats || !atEndOfLog || time.Since(c.lastHeartbeat) >= t.every+lateHeartbeat {
 		t.mu.Unlock()
 		return false
 	}
@@ -114,13 +142,13 @@ func (t *idleTransport) recordResponse(id raft.ServerID, r *raft.AppendEntriesRe
 	defer t.mu.Unlock()
 	c := t.followers[id]
 	if c == nil {
-		c = &contact{overdue: time.NewTimer(heartbeatOverdue)}
+		c = &contact{overdue: time.NewTimer(t.every + lateHeartbeat)}
 		t.followers[id] = c
 	}
 	switch {
 	case accepted && isHeartbeat(r):
 		c.lastHeartbeat = time.Now()
-		c.overdue.Reset(heartbeatOverdue)
+		c.overdue.Reset(t.every + lateHeartbeat)
 	case accepted && isOnlyCommit(r):
 		c.term = r.Term
 		c.committed = r.PrevLogEntry

@@ -77,7 +77,7 @@ func (n *Node) start() error {
 		ServerAddressProvider: addresses(n.opts.AddressOf), Stream: n.stream,
 		MaxPool: 3, MaxRPCsInFlight: 1, Timeout: max(n.opts.Timing.Apply, n.opts.Timing.Heartbeat), Logger: newRaftLogger(n.opts.Logger),
 	}))
-	n.transport = newIdleTransport(votes)
+	n.transport = newIdleTransport(votes, &n.opts)
 	notify := make(chan bool, 8)
 	if err := n.startRaft(notify); err != nil {
 		return err

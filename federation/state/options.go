@@ -19,7 +19,7 @@ type Timing struct {
 	// Heartbeat is how long a follower hears nothing before it stands for election,
 	// Election how long an election may take. Default 300 ms.
 	Heartbeat, Election time.Duration
-	// Lease is how long a leader leads without hearing a quorum. Default 200 ms.
+	// Lease is how long a leader leads without hearing a quorum. Default Heartbeat.
 	Lease time.Duration
 	// Voters is how often the leader looks at the voters. Default 1 s.
 	Voters time.Duration
@@ -27,6 +27,8 @@ type Timing struct {
 	// does not, and how long a request to another replica may take. Default 10 s.
 	Apply time.Duration
 }
+
+const defaultHeartbeat = 300 * time.Millisecond
 
 // Options are what a [Node] needs.
 type Options struct {
@@ -59,7 +61,7 @@ type Options struct {
 	// replica has then stopped taking part in Raft.
 	OnHalt func(error)
 
-	// Running is the replica's clock of running time. It is optional.
+	// Running is the replica's clock of running time, whose ticks Raft's heartbeats share. It is optional.
 	Running *wait.Clock
 
 	// BeforeWrite, if set, is called before each write of Raft to the disk. Tests use it to delay them.
@@ -70,9 +72,9 @@ type Options struct {
 
 func (o *Options) setDefaults() {
 	t := &o.Timing
-	t.Heartbeat = cmp.Or(t.Heartbeat, 300*time.Millisecond)
+	t.Heartbeat = cmp.Or(t.Heartbeat, defaultHeartbeat)
 	t.Election = cmp.Or(t.Election, t.Heartbeat)
-	t.Lease = cmp.Or(t.Lease, t.Heartbeat*2/3)
+	t.Lease = cmp.Or(t.Lease, t.Heartbeat)
 	t.Voters = cmp.Or(t.Voters, time.Second)
 	t.Apply = cmp.Or(t.Apply, 10*time.Second)
 	o.SnapshotThreshold = cmp.Or(o.SnapshotThreshold, 8192)

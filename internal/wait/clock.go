@@ -132,7 +132,7 @@ func (c *Clock) setTimer(now time.Time) {
 		c.timer.Stop()
 	}
 	if c.step > 0 {
-		next := c.untilPoll(c.step)
+		next := c.UntilPoll(c.step)
 		c.due = now.Add(next)
 		c.timer = time.AfterFunc(next, func() { c.Now() })
 	}

@@ -12,16 +12,16 @@ func Realign(ctx context.Context) { ClockOf(ctx).origin.Store(new(time.Now())) }
 // Poll is like [For], but ends early to share a wake-up with the other loops of the context's [Clock]. Waking an idle process
 // costs far more CPU time than a typical poll does. Use it between the rounds of a loop, with a multiple of 100 ms where possible.
 func Poll(ctx context.Context, interval time.Duration) bool {
-	return For(ctx, ClockOf(ctx).untilPoll(interval))
+	return For(ctx, ClockOf(ctx).UntilPoll(interval))
 }
 
 // NextPoll is [Poll] for a select statement. The channel receives one value.
 func NextPoll(ctx context.Context, interval time.Duration) <-chan time.Time {
-	return time.After(ClockOf(ctx).untilPoll(interval))
+	return time.After(ClockOf(ctx).UntilPoll(interval))
 }
 
-// untilPoll returns a duration that is positive and at most interval.
-func (c *Clock) untilPoll(interval time.Duration) time.Duration {
+// UntilPoll returns how long a [Poll] that begins now would wait. That is positive, and at most interval.
+func (c *Clock) UntilPoll(interval time.Duration) time.Duration {
 	origin := c.origin.Load()
 	if origin == nil || interval <= 0 {
 		return interval

@@ -49,7 +49,7 @@ type ServerConfig struct {
 	Logger     *slog.Logger          // default: discard
 	Registerer prometheus.Registerer // default: none
 	Now        func() time.Time      // default: time.Now
-	// Heartbeat is the interval between heartbeats on a stream (default 500 ms).
+	// Heartbeat is the interval between heartbeats on a stream (default 1 s).
 	Heartbeat time.Duration
 	// SendTimeout is how long a consumer may stop reading before its stream is ended (default 30 s).
 	SendTimeout time.Duration
@@ -86,7 +86,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	cfg.Heartbeat = cmp.Or(cfg.Heartbeat, 500*time.Millisecond)
+	cfg.Heartbeat = cmp.Or(cfg.Heartbeat, time.Second)
 	cfg.SendTimeout = cmp.Or(cfg.SendTimeout, 30*time.Second)
 	cfg.MaxStreams = cmp.Or(cfg.MaxStreams, 1024)
 	s := &Server{cfg: cfg}

@@ -147,7 +147,7 @@ func (s *session) cause(err error) error {
 }
 
 // electionBeats is how many heartbeats an upstream may be without a leader, which is normal during an election.
-const electionBeats = 4 // two seconds, at the default interval
+const electionBeats = 2 // two seconds, at the default interval
 
 // noteLeader records whether the upstream has a Raft leader, as its latest heartbeat says.
 func (s *session) noteLeader(beat *pb.Heartbeat) {

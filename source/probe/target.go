@@ -2,7 +2,6 @@ package probe
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -108,78 +107,4 @@ func checkedPort(set *catalog.EndpointSet) (catalog.Port, bool) {
 		return catalog.Port{}, false
 	}
 	return set.Ports[i], true
-}
-
-// connect stands in for the check of a sampled service that has none.
-var connect = catalog.Check{
-	Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1,
-}
-
-// Sample picks up to n endpoints of one cluster, to find out whether the cluster is alive. It
-// prefers endpoints that passed their last check, then unchecked ones, and then failed ones. Within
-// each group it covers as many services and zones as possible. It is deterministic for a given r.
-func Sample(backends []catalog.Backend, n int, r *rand.Rand) []Target {
-	candidates := candidates(backends)
-	r.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
-	services, zones := map[catalog.SetKey]int{}, map[string]int{}
-	cost := func(c candidate) int {
-		return c.rank<<30 + services[c.Set]<<10 + zones[c.zone]
-	}
-	var picked []Target
-	for len(picked) < n && len(candidates) > 0 {
-		best := 0
-		for i := range candidates {
-			if cost(candidates[i]) < cost(candidates[best]) {
-				best = i
-			}
-		}
-		c := candidates[best]
-		services[c.Set]++
-		zones[c.zone]++
-		picked = append(picked, c.Target)
-		candidates = slices.Delete(candidates, best, best+1)
-	}
-	return picked
-}
-
-// candidate is an endpoint that may be sampled.
-type candidate struct {
-	Target
-	zone string
-	rank int // that it lives: see doubtOf
-}
-
-// sampleRank ranks an endpoint for sampling: 0 if it passed its check, 1 if it is unchecked, and 2 if
-// it failed.
-func sampleRank(b *catalog.Backend, i int) int {
-	switch {
-	case i < len(b.Health) && b.Health[i] == catalog.Unhealthy:
-		return 2
-	case b.Set.Check != nil && i < len(b.Health) && b.Health[i] != catalog.Unknown:
-		return 0
-	}
-	return 1
-}
-
-// candidates returns the endpoints that can be probed, in an order of their own.
-func candidates(backends []catalog.Backend) []candidate {
-	var all []candidate
-	for _, b := range backends {
-		port, ok := checkedPort(b.Set)
-		if !ok {
-			continue
-		}
-		check := connect
-		if b.Set.Check != nil {
-			check = *b.Set.Check
-		}
-		for i := range b.Set.Endpoints {
-			e := &b.Set.Endpoints[i]
-			all = append(all, candidate{target(b.Set, e, port, check), e.Zone, sampleRank(&b, i)})
-		}
-	}
-	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.Set.Cluster, b.Set.Cluster), a.Set.Service.Compare(b.Set.Service), cmp.Compare(a.Endpoint, b.Endpoint))
-	})
-	return all
 }

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/federator/federator/test/internal/world"
@@ -169,11 +170,13 @@ func (d *datacenters) remove(region string, e endpoint) {
 }
 
 func (d *datacenters) kill(region string, agents bool) {
+	var killing sync.WaitGroup
+	defer killing.Wait()
 	for _, p := range d.servers[region] {
-		p.Kill()
+		killing.Go(p.Kill)
 	}
 	if agents {
-		d.agents[region].Kill()
+		killing.Go(d.agents[region].Kill)
 	}
 }
 

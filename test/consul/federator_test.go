@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/fleet"
@@ -72,8 +73,10 @@ func (f *federation) remove(region string, e endpoint) {
 }
 
 func (f *federation) kill(region string, _ bool) {
+	var killing sync.WaitGroup
+	defer killing.Wait()
 	for _, r := range f.w.Replicas(region) {
-		r.Kill()
+		killing.Go(r.Kill)
 	}
 }
 

@@ -1,6 +1,5 @@
-// Package verdict is the failure detector for regions. It decides when another region
-// is unreachable ("silent"), and when it is reachable again. It uses no I/O, clock or
-// randomness.
+// Package verdict is the failure detector for regions, and for clusters that share a region. It decides when one
+// is unreachable ("silent"), and when it is reachable again. It uses no I/O, clock or randomness.
 //
 // Each replica is an observer and decides for itself. Every region sends every other
 // region heartbeats, fifteen per second while it misses some. Each of these is evidence that the other
@@ -16,12 +15,8 @@
 // when half of the heartbeats were answered for three seconds and its replication
 // stream has caught up.
 //
-// One second without evidence is enough if the hosts of all its replicas have refused a
-// connection meanwhile. Packet loss cannot cause that.
-//
-// Time in which the observer's process was paused, by SIGSTOP or lack of CPU, does not
-// count toward the two seconds. After a pause, the observer reads queued packets for
-// half a second before it decides.
+// One second without evidence is enough if its endpoints in use have refused a connection meanwhile. Packet loss cannot cause that.
+// Only the observer's running time counts, so a pause of its process, by SIGSTOP or lack of CPU, delays the result.
 //
 // The threshold of 24 comes from this estimate: with 20 % loss in each direction, a
 // heartbeat goes unanswered with probability 0.36, and 24 in a row do so about once in

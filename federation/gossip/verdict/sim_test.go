@@ -98,6 +98,9 @@ type peerReport struct {
 	window       verdict.Window // at the time of the report
 }
 
+// countedPause is the most that a pause adds to the running time.
+const countedPause = 200 * time.Millisecond
+
 type outage struct {
 	region     int
 	start, end time.Duration
@@ -107,9 +110,8 @@ type simulation struct {
 	rules        verdict.Rules
 	loss         losses
 	observations [replicas][observed]observation
-	reports      [replicas][observed]peerReport   // what the other local replicas have reported to replica 0
-	credit       float64                          // heartbeats that replica 0 sends in place of dead local replicas
-	paused       [verdict.MaxPauses]verdict.Pause // the latest pauses of replica 0
+	reports      [replicas][observed]peerReport // what the other local replicas have reported to replica 0
+	credit       float64                        // heartbeats that replica 0 sends in place of dead local replicas
 	states       []verdict.State
 	outages      []outage // in order, not overlapping
 	pauses       []outage // the future pauses of replica 0
@@ -132,18 +134,20 @@ func (s *simulation) run(end time.Duration) result {
 	var res result
 	var seen, back bool // whether the current outage and its recovery were detected
 	next := 0
+	var stoodStill, judged time.Duration
 	for now := period; now < end; now += period {
 		if p, ok := s.pausedAt(now); ok {
+			stoodStill += max(0, p.end-now-countedPause)
 			now = p.end.Truncate(period) + period
-			copy(s.paused[:], s.paused[1:])
-			s.paused[len(s.paused)-1] = verdict.Pause{From: p.start, To: p.end}
 			s.lateAnswers(now)
 		}
 		s.exchange(now)
 		for _, at := range []time.Duration{now + period/2, now + period} {
 			var isolated bool
 			if s.suspicious(at) {
-				observer := verdict.Observer{Now: at, Paused: s.paused[len(s.paused)-1].To, Pauses: s.paused, Sibling: s.lastSiblingReport()}
+				// Only a region in trouble is judged, so the running time is that since the last judgement, without the pauses.
+				observer := verdict.Observer{Now: at, Ran: at - stoodStill - judged, Sibling: s.lastSiblingReport()}
+				judged += observer.Ran
 				s.states, isolated = s.rules.Judge(observer, s.links(at), s.states)
 			}
 			if isolated {
@@ -391,7 +395,7 @@ func TestObserverPausesCauseNoVerdict(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 2))
 			end := simulatedTime() / 6
 			s := newSimulation(newBursts(rng, 0.2, 300*time.Millisecond, allPaths))
-			const shortest = 260 * time.Millisecond // just above Rules.MaxPause
+			const shortest = 260 * time.Millisecond // a little more than countedPause
 			for at := 10 * time.Second; at+time.Minute < end; {
 				p := outage{start: at, end: at + shortest + time.Duration(rng.Int64N(int64(tt.longest-shortest)))}
 				s.pauses = append(s.pauses, p)

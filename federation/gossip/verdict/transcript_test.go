@@ -26,15 +26,13 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the transcripts in testdata")
 //	answers REGION on|off    whether a region answers
 //	sends N                  heartbeats a second to each region (15)
 //	synced REGION on|off     whether its replication stream has caught up
-//	refuses REGION on|off    whether its hosts refuse connections
+//	refuses REGION on|off    whether its endpoints refuse connections
 //	pause D                  the observer's process is paused
 //	run D                    time passes; verdicts are reached every 100 ms
 //
 // run prints every change of a verdict with its moment.
 type script struct {
 	now      time.Duration
-	pauses   [verdict.MaxPauses]verdict.Pause
-	paused   time.Duration
 	sibling  bool
 	rate     int
 	names    []string
@@ -127,18 +125,16 @@ func (s *script) do(out *bytes.Buffer, args []string) error {
 			s.run(out, s.now+d)
 			return nil
 		}
-		copy(s.pauses[:], s.pauses[1:])
-		s.pauses[len(s.pauses)-1] = verdict.Pause{From: s.now, To: s.now + d}
 		s.now += d
-		s.paused = s.now
 	default:
 		return fmt.Errorf("unknown command")
 	}
 	return nil
 }
 
+const step = 100 * time.Millisecond
+
 func (s *script) run(out *bytes.Buffer, end time.Duration) {
-	const step = 100 * time.Millisecond
 	for s.now < end {
 		before := int(s.now * time.Duration(s.rate) / time.Second)
 		s.now += step
@@ -162,7 +158,7 @@ func (s *script) heartbeat() {
 
 func (s *script) judge(out *bytes.Buffer) {
 	rules := verdict.Standard()
-	o := verdict.Observer{Now: s.now, Paused: s.paused, Pauses: s.pauses, Sibling: verdict.Never}
+	o := verdict.Observer{Now: s.now, Ran: step, Sibling: verdict.Never}
 	if s.sibling {
 		o.Sibling = s.now
 	}
@@ -192,27 +188,5 @@ func (s *script) judge(out *bytes.Buffer) {
 			change = "isolated"
 		}
 		fmt.Fprintf(out, "  %v %s\n", s.now, change)
-	}
-}
-
-// The first region was last heard from at 3 s, so it is unreachable at 5 s. If a pause of unknown length ended at 4 s, the two
-// seconds count from then.
-func TestJudgeWithoutPauseListCountsFromLastPause(t *testing.T) {
-	const s = time.Second
-	// Evidence is when a region was last heard from, and Sent counts the heartbeats since. The second region and another local
-	// replica (Sibling) are heard from throughout, so the observer is not isolated.
-	lost := []verdict.Link{{Evidence: 3 * s, Sent: 30}, {Evidence: 9 * s, Sent: 30}}
-	for _, tt := range []struct {
-		now, paused time.Duration
-		silent      bool
-	}{
-		{now: 5 * s, silent: true},
-		{now: 5 * s, paused: 4 * s, silent: false},
-		{now: 6 * s, paused: 4 * s, silent: true},
-	} {
-		next, _ := verdict.Standard().Judge(verdict.Observer{Now: tt.now, Paused: tt.paused, Sibling: tt.now}, lost, make([]verdict.State, 2))
-		if next[0].Silent != tt.silent {
-			t.Errorf("at %v, the last pause over at %v: expected silent %t, found %t", tt.now, tt.paused, tt.silent, next[0].Silent)
-		}
 	}
 }

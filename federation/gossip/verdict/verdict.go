@@ -10,16 +10,10 @@ const Never time.Duration = math.MinInt64 / 4
 
 // Rules are the thresholds of failure detection. The zero value is not useful; see [Standard].
 type Rules struct {
-	// Silence is how long a region must show no sign of life, not counting pauses of the
-	// observer.
+	// Silence is how long a region must show no sign of life, in the observer's running time.
 	Silence time.Duration
 	// MinSent is how many heartbeats the observing region must have sent meanwhile.
 	MinSent int
-	// MaxPause is the longest pause of the observer that still counts as observed time.
-	MaxPause time.Duration
-	// Settle is how long the observer must run after a longer pause before it decides, so that
-	// it can read the queued packets.
-	Settle time.Duration
 	// Fresh is how recently another peer must have been heard from, to rule out a local fault.
 	Fresh time.Duration
 	// Back is for how long an unreachable region must answer half of the heartbeats to count
@@ -30,12 +24,10 @@ type Rules struct {
 // Standard returns the thresholds that replicas use.
 func Standard() Rules {
 	return Rules{
-		Silence:  2 * time.Second,
-		MinSent:  24,
-		MaxPause: 250 * time.Millisecond,
-		Settle:   500 * time.Millisecond,
-		Fresh:    time.Second,
-		Back:     3 * time.Second,
+		Silence: 2 * time.Second,
+		MinSent: 24,
+		Fresh:   time.Second,
+		Back:    3 * time.Second,
 	}
 }
 
@@ -43,33 +35,11 @@ func Standard() Rules {
 // its monotonic clock, counted from when it began to observe.
 type Observer struct {
 	Now time.Duration
-	// Paused is when the last pause longer than [Rules.MaxPause] ended. Beginning
-	// to observe counts as the end of a pause.
-	Paused time.Duration
-	// Pauses are the most recent pauses. If there are none, no time before Paused counts as
-	// observed.
-	Pauses [MaxPauses]Pause
+	// Ran is the running time since the previous call of [Rules.Judge]. It is short even after a long pause of the process.
+	Ran time.Duration
 	// Sibling is when another replica of the local region was last heard from, or [Never] if
 	// there is none.
 	Sibling time.Duration
-}
-
-// MaxPauses is how many separate pauses an observer remembers.
-const MaxPauses = 8
-
-// Pause is an interval in which the observer's process was paused.
-type Pause struct{ From, To time.Duration }
-
-// observedTime returns how long the observer has been running since the given time, excluding pauses.
-func (o Observer) observedTime(since time.Duration) time.Duration {
-	if o.Paused > 0 && o.Pauses == ([MaxPauses]Pause{}) { // only the end of the pause is known, so count from there
-		since = max(since, o.Paused)
-	}
-	d := o.Now - since
-	for _, p := range o.Pauses {
-		d -= max(0, p.To-max(p.From, since)) // the part of the pause after since
-	}
-	return d
 }
 
 // Link holds the observations of one other region, combined from all replicas of the local
@@ -84,13 +54,15 @@ type Link struct {
 	BackSent, BackAnswered int
 	// Synced is true if the replication stream of the region has caught up.
 	Synced bool
-	// Refuses is true if the hosts of all the region's replicas have refused a connection since the last evidence.
+	// Refuses is true if the region's endpoints in use have refused a connection since the last evidence.
 	Refuses bool
 }
 
 // State is the reachability of one region. The zero value is a reachable region.
 type State struct {
 	Silent bool
+	// Silence is the running time since Evidence. Both are meaningful only if Silent is not set.
+	Silence, Evidence time.Duration
 	// Answering is since when an unreachable region has been replying without a gap, or
 	// [Never]. It is meaningful only if Silent is set.
 	Answering time.Duration
@@ -105,12 +77,19 @@ type State struct {
 // the observer reports itself as isolated instead of reporting one failed region after another.
 func (r Rules) Judge(o Observer, links []Link, prev []State) (next []State, isolated bool) {
 	next = make([]State, len(links))
-	alone := r.alone(o, links, prev)
+	alone := true // whether every region has either exceeded its silence, or is silent and not answering
 	for i, l := range links {
-		switch {
-		case prev[i].Silent:
+		if prev[i].Silent {
 			next[i] = r.checkRecovery(o, l, prev[i])
-		case r.exceededSilence(o, l) && (alone || r.othersAnswer(o, links, i)):
+			alone = alone && !r.fresh(o, l.Evidence)
+		} else {
+			earlier := max(0, prev[i].Evidence-l.Evidence) // as when a sibling tells a new replica how long the region has been silent
+			next[i] = State{Silence: min(prev[i].Silence+o.Ran+earlier, o.Now-l.Evidence), Evidence: l.Evidence}
+			alone = alone && r.exceededSilence(next[i].Silence, l)
+		}
+	}
+	for i, l := range links {
+		if !prev[i].Silent && r.exceededSilence(next[i].Silence, l) && (alone || r.othersAnswer(o, links, i)) {
 			next[i] = State{Silent: true, Answering: Never}
 		}
 	}
@@ -119,22 +98,8 @@ func (r Rules) Judge(o Observer, links []Link, prev []State) (next []State, isol
 
 // exceededSilence reports whether a region has not been heard from despite enough heartbeats, or refuses connections. A local
 // firewall can cause refusals too. They count only after r.Fresh, when it is known whether other peers still answer.
-func (r Rules) exceededSilence(o Observer, l Link) bool {
-	silence := o.observedTime(l.Evidence)
-	timedOut := silence >= r.Silence && l.Sent >= r.MinSent
-	refused := l.Refuses && silence >= r.Fresh
-	return (timedOut || refused) && o.Now-o.Paused >= r.Settle
-}
-
-// alone reports whether every other region has either exceeded its silence, or is silent and not answering.
-func (r Rules) alone(o Observer, links []Link, prev []State) bool {
-	for i, l := range links {
-		stillSilent := prev[i].Silent && !r.fresh(o, l.Evidence)
-		if !r.exceededSilence(o, l) && !stillSilent {
-			return false
-		}
-	}
-	return true
+func (r Rules) exceededSilence(silence time.Duration, l Link) bool {
+	return silence >= r.Silence && l.Sent >= r.MinSent || l.Refuses && silence >= r.Fresh
 }
 
 func (r Rules) othersAnswer(o Observer, links []Link, except int) bool {
@@ -163,7 +128,7 @@ func (r Rules) checkRecovery(o Observer, l Link, s State) State {
 	case s.Answering == Never:
 		return State{Silent: true, Answering: o.Now}
 	case o.Now-s.Answering >= r.Back && l.BackSent >= r.MinSent && 2*l.BackAnswered >= l.BackSent && l.Synced:
-		return State{}
+		return State{Evidence: l.Evidence}
 	}
 	return s
 }

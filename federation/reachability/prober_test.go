@@ -24,6 +24,17 @@ func (d fixedRTTGossip) RTTs() map[string]time.Duration {
 	return map[string]time.Duration{"r": time.Duration(d)}
 }
 
+// silentGossip is a Gossip that finds region r silent.
+type silentGossip struct{ fixedRTTGossip }
+
+func (silentGossip) Reach() (map[string]bool, bool) { return map[string]bool{"r": true}, false }
+
+func publishedReach(o *Observer) catalog.Reach {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.published.Regions["r"]
+}
+
 // distantProber answers probes after three round trips, as over TLS.
 type distantProber time.Duration
 
@@ -39,14 +50,8 @@ func (f distantProber) once(ctx context.Context, t probe.Target) error {
 // actual round trips.
 func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 	c := testcatalog.Region(t, 1, 1)
-	targetsOf := func(o *Observer) []probe.Target {
-		q := investigation{Observer: o, region: "r"}
-		targets := q.sample()
-		for i := range targets {
-			targets[i].Check.Timeout = 50 * time.Millisecond // long enough only for a nearby endpoint
-		}
-		return targets
-	}
+	targets := probe.Targets(c.Services()[0].Backends[0].Set)
+	targets[0].Check.Timeout = 50 * time.Millisecond // long enough only for a nearby endpoint
 	for _, tt := range []struct {
 		name             string
 		measured, actual time.Duration
@@ -59,8 +64,8 @@ func TestProbeTimeoutIncludesRoundTrips(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			o := New(c, fixedRTTGossip(tt.measured), distantProber(tt.actual).once, slog.New(slog.DiscardHandler))
-			q := investigation{Observer: o, region: "r"}
-			if got := q.anyAnswers(t.Context(), &route{o.once, always}, targetsOf(o)); got != tt.answers {
+			q := prober{Observer: o, region: "r"}
+			if got := o.once(t.Context(), withExtraTime(targets[0], q.extraTimeout())) == nil; got != tt.answers {
 				t.Errorf("expected that it answers: %v, found %v", tt.answers, got)
 			}
 		})
@@ -82,20 +87,14 @@ func (s *stoppableProber) once(ctx context.Context, t probe.Target) error {
 }
 
 // The replicas of a region with 5,000 endpoints are unreachable. It is ControlPlaneLost while endpoints answer, and otherwise Out.
-func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
+func TestVerdictFollowsLaterLossOfLargeRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const services, endpointsEach = 500, 10
 		c := testcatalog.Region(t, services, endpointsEach) // the region is named r
 		workloads := &stoppableProber{}
-		o := New(c, fixedRTTGossip(0), workloads.once, slog.New(slog.DiscardHandler))
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan struct{})
-		go func() { defer close(done); o.investigate(ctx, "r") }()
-		verdict := func() catalog.Reach {
-			o.mu.Lock()
-			defer o.mu.Unlock()
-			return o.verdicts["r"]
-		}
+		o := New(c, silentGossip{}, workloads.once, slog.New(slog.DiscardHandler))
+		go func() { _ = o.Run(t.Context()) }()
+		verdict := func() catalog.Reach { return publishedReach(o) }
 		time.Sleep(20 * time.Second) // some sweeps find everything alive
 		if v := verdict(); v != catalog.ControlPlaneLost {
 			t.Errorf("the workloads answer, and the region is %s, want ControlPlaneLost", v)
@@ -110,8 +109,6 @@ func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 		if v := verdict(); v != catalog.ControlPlaneLost {
 			t.Errorf("15 s after the workloads came back the region is %s, want ControlPlaneLost", v)
 		}
-		cancel()
-		<-done
 	})
 }
 
@@ -119,7 +116,7 @@ func TestInvestigationDetectsLaterLossOfLargeRegion(t *testing.T) {
 // that its region has published, or else a default. fixedRTTGossip(0) has no measurement.
 func TestExtraTimeoutUsesPublishedLatency(t *testing.T) {
 	c := catalog.New("own", "own")
-	q := investigation{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
+	q := prober{Observer: New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)), region: "r"}
 	if found := q.extraTimeout(); found != trips*unknownTravelTime {
 		t.Errorf("expected the default without any measurement, found %v", found)
 	}
@@ -146,10 +143,10 @@ func TestSweepsCoverEveryEndpoint(t *testing.T) {
 	const services, endpointsEach = 130, 10 // more endpoints than two sweeps cover
 	c := testcatalog.Region(t, services, endpointsEach)
 	q := New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)).newSweeper("r", "c")
-	for round, sweeps := range []int{4, 3} { // the very first sweep is short
+	for round := range 2 {
 		seen := map[probe.Key]bool{}
-		for range sweeps {
-			batch, _ := q.queue.next(q.swept())
+		for range 3 {
+			batch, _ := q.queue.next(q.swept(), sweepLimit)
 			if len(batch) > sweepLimit {
 				t.Fatalf("round %d: a sweep of %d endpoints", round, len(batch))
 			}
@@ -163,59 +160,38 @@ func TestSweepsCoverEveryEndpoint(t *testing.T) {
 	}
 }
 
-// The probes of a paused process time out although their responses have arrived. Such a round is repeated, and only after
-// maxRounds is the region declared Out. The region has one endpoint, so each round makes one probe.
-func TestProbeSampleIgnoresPausedRounds(t *testing.T) {
-	for _, tt := range []struct {
-		name   string
-		stalls int64 // the number of rounds in which the observer is paused
-		down   bool
-		reach  catalog.Reach
-	}{
-		{name: "no pause, workloads alive", stalls: 0, reach: catalog.ControlPlaneLost},
-		{name: "pause in the first round, workloads alive", stalls: 1, reach: catalog.ControlPlaneLost},
-		{name: "pause in the first round, workloads dead", stalls: 1, down: true, reach: catalog.Out},
-		{name: "pause in every round", stalls: 1 << 40, reach: catalog.Out},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := testcatalog.Region(t, 1, 1)
-				var paused, stalls atomic.Int64
-				once := func(ctx context.Context, _ probe.Target) error {
-					if stalls.Add(1) <= tt.stalls {
-						paused.Add(int64(time.Second))
-						return context.DeadlineExceeded
-					}
-					if tt.down {
-						return errors.New("no answer")
-					}
-					return nil
-				}
-				o := New(c, fixedRTTGossip(0), once, slog.New(slog.DiscardHandler))
-				o.clock = func() time.Time { return time.Now().Add(time.Duration(paused.Load())) }
-				q := investigation{Observer: o, region: "r"}
-				if found := q.probeSample(t.Context()); found != tt.reach {
-					t.Errorf("expected %s, found %s", tt.reach, found)
-				}
-			})
-		})
-	}
+// The verdict on a dark region comes one wave of probes after the signal, however many clusters it has.
+func TestVerdictDoesNotWaitForOtherSweeps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testcatalog.Region(t, 500, 10)
+		workloads := &stoppableProber{}
+		workloads.down.Store(true)
+		o := New(c, silentGossip{}, workloads.once, slog.New(slog.DiscardHandler))
+		for range maxSweeps {
+			o.sweeping <- struct{}{}
+		}
+		go func() { _ = o.Run(t.Context()) }()
+		check := c.Services()[0].Backends[0].Set.Check
+		time.Sleep(check.Timeout + time.Millisecond)
+		if got := publishedReach(o); got != catalog.Out {
+			t.Errorf("the region is %s, want Out", got)
+		}
+	})
 }
 
-func BenchmarkInvestigation(b *testing.B) {
+func BenchmarkSweepQueue(b *testing.B) {
 	c := testcatalog.Region(b, 10_000, 10)
 	q := New(c, fixedRTTGossip(0), nil, slog.New(slog.DiscardHandler)).newSweeper("r", "c")
 	b.ReportAllocs()
 	for b.Loop() {
-		q.sample()
-		q.queue.next(q.swept())
+		q.queue.next(q.swept(), sweepLimit)
 	}
 }
 
 // While a region's replicas are unreachable, this replica probes its endpoints, and finds that e0 has failed. When the region
 // returns, its outdated records may still show e0 as healthy. The local result wins until e0 passes a probe, or for 30 s
 // (HealthLapse).
-func TestInvestigationKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *testing.T) {
+func TestSweepKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *testing.T) {
 	for name, recovers := range map[string]bool{"until it passes": true, "for a limited time": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -30,7 +30,7 @@ func newClusteredNetwork(seed uint64) *simNetwork {
 func (sim *simNetwork) expectSilentClusters(t *testing.T, when string, want map[string]string) {
 	t.Helper()
 	for _, n := range sim.names() {
-		if got := sim.observers[n].silentClusters(); !maps.Equal(got, want) {
+		if got := sim.observers[n].verdicts().Clusters; !maps.Equal(got, want) {
 			t.Fatalf("%s, %s finds the clusters %v silent, want %v", when, n, got, want)
 		}
 	}
