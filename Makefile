@@ -145,12 +145,12 @@ lab: ## every scenario of the failure lab, into test/lab/README.md; FEDERATOR_SE
 soak: ## faults composed by a seed on one world, for SOAK (default 10m)
 	SOAK=$${SOAK:-10m} $(LAB) -v -run '^TestSoak$$' ./test/lab
 
-verdicts: ## region failure detection compared with memberlist, for VERDICTS (25m) of loss and of jitter, into docs/performance.md
-	VERDICTS=$${VERDICTS:-25m} $(LAB) -v -run '^TestRegionsLiveWith' ./test/lab/verdicts
+verdicts: ## region failure detection compared with memberlist, for VERDICTS (25m) of loss, jitter and starvation, into docs/performance.md
+	VERDICTS=$${VERDICTS:-25m} $(LAB) -v -parallel 4 -run '^TestRegionsLiveWith' ./test/lab/verdicts
 
 CONSUL_VERSION = 1.7.3
 CONSUL = $(CACHE)/consul-$(CONSUL_VERSION)
-bench-consul: ## failover and costs compared with Consul from conda-forge, into docs/performance.md; takes 90 minutes; needs micromamba; SMALL=1: a trial run
+bench-consul: ## failover and costs compared with Consul from conda-forge, into docs/performance.md; takes 75 minutes; needs micromamba; SMALL=1: a trial run
 	@[ -x "$(CONSUL)/bin/consul" ] || { packages=$$(mktemp -d) && trap 'rm -rf "$$packages"' EXIT && \
 		micromamba create --yes --quiet --no-rc --root-prefix "$$packages" --prefix "$(CONSUL)" --override-channels --channel conda-forge consul=$(CONSUL_VERSION) >&2; }
 	GOFLAGS='$(BENCH_GOFLAGS)' FEDERATOR_CONSUL="$(CONSUL)/bin/consul" FEDERATOR_PERFORMANCE=$(if $(SMALL),small,1) \

@@ -15,7 +15,7 @@
 // memberlist's own failure detection is not used. Instead, replicas exchange
 // heartbeats on the same UDP socket. Each region sends each other region a few per
 // second, and more while that region is not replying, or is watched by package closewatch.
-// Within a region, each replica sends each other replica five per second.
+// Within a region, each replica sends each other replica up to five per second.
 //
 // Heartbeats measure round-trip times, clock skew and the liveness of local replicas.
 // Package verdict uses them to decide whether another region, or one of its clusters, is reachable. Local

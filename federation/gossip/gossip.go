@@ -135,7 +135,7 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 	c.ProbeTimeout = 600 * time.Millisecond
 	c.AwarenessMaxMultiplier = 2
 	c.DisableTcpPings = true
-	c.PushPullInterval = time.Minute // it costs a TLS handshake, and the owners repeat unconfirmed changes anyway
+	c.PushPullInterval = 2 * time.Minute // it costs a TLS handshake, and the owners repeat unconfirmed changes anyway
 	c.DeadNodeReclaimTime = time.Second
 	c.HandoffQueueDepth = 4096
 	return c

@@ -15,8 +15,6 @@ import (
 const (
 	// detectionPeriod is how often failure detection runs.
 	detectionPeriod = 120 * time.Millisecond
-	// longPause is the shortest pause of the process that the metric counts, and the most that one adds to a silence.
-	longPause = 200 * time.Millisecond
 	// maxSources limits the senders that are answered per second, and maxPerSource the replies to each.
 	maxSources   = 4096
 	maxPerSource = 64
@@ -25,9 +23,9 @@ const (
 // observe sends heartbeats and runs failure detection until ctx is done.
 func (g *Gossip) observe(ctx context.Context) {
 	running := wait.ClockOf(ctx)
-	defer running.Watch(longPause)()
+	defer running.Watch(wait.IdleStep)()
 	running.OnPause(func(length time.Duration) {
-		if length >= longPause {
+		if length >= wait.IdleStep {
 			g.metrics.pauses.Inc()
 		}
 	})

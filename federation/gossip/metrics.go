@@ -54,7 +54,7 @@ func newMetrics(reg prometheus.Registerer, queued func() float64) (*metrics, err
 		silent:   gauge("region_silent", "1 while this replica considers the region unreachable (silent).", "region"),
 		isolated: prometheus.NewGauge(prometheus.GaugeOpts{Name: "federator_gossip_isolated", Help: "1 while every other region is unreachable."}),
 		pauses: prometheus.NewCounter(prometheus.CounterOpts{Name: "federator_gossip_pauses_total",
-			Help: "Times that this process was paused for more than 250 ms, which delays failure detection."}),
+			Help: "Times that this process was paused for 200 ms or more, which delays failure detection."}),
 	}
 	pending := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "federator_gossip_pending_changes", Help: "Health changes waiting to be gossiped.",

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// localHeartbeatRate is the number of heartbeats per second that a replica sends to each other replica of its region.
+	// localHeartbeatRate is the number of heartbeats per second that a replica sends to each other replica of its region. Their
+	// replies say what it has heard from other regions. Half as many are enough while all answer, and no region is watched closely.
 	localHeartbeatRate = 5.0
 	// localDeadAfter is how long a live replica of the local region can go without being heard
 	// from.
@@ -58,6 +59,7 @@ type observer struct {
 	clusters      map[string]*cluster      // by name
 	tick          time.Duration            // the time of the last tick
 	period        time.Duration            // the interval until the next tick
+	beaten        time.Duration            // the last call of [Gossip.Beat]
 	reach         Reach
 }
 
@@ -182,8 +184,12 @@ func (o *observer) due(now time.Duration, wallNanos int64) (list []dispatch) {
 	o.tick = now
 	o.period = o.periodAt(now)
 	send := func(p *peer) { list = append(list, o.dispatch(now, wallNanos, p)) }
+	localRate := localHeartbeatRate
+	if o.period == idleTickPeriod && now-o.beaten > quietAfter {
+		localRate /= 2
+	}
 	for _, sibling := range o.localReplicas {
-		sibling.credit = min(sibling.credit+localHeartbeatRate*elapsed.Seconds(), maxBurst)
+		sibling.credit = min(sibling.credit+localRate*elapsed.Seconds(), maxBurst)
 		for ; sibling.credit >= 1; sibling.credit-- {
 			send(sibling.peer)
 		}

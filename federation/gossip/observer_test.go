@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/federation/gossip/verdict"
+	"github.com/federator/federator/internal/wait"
 )
 
 // simNetwork connects observers in simulated time. Every packet is encoded and decoded.
@@ -101,7 +102,7 @@ func (sim *simNetwork) names() []NodeName {
 
 func (sim *simNetwork) tick(n NodeName) {
 	o := sim.observers[n]
-	ran := min(sim.now-o.tick, longPause) // a replica that is down is paused
+	ran := min(sim.now-o.tick, wait.IdleStep) // a replica that is down is paused
 	due := o.due(sim.now, sim.clock(n))
 	slices.SortFunc(due, func(a, b dispatch) int { return compareNames(a.to.NodeName, b.to.NodeName) }) // for a deterministic order
 	for _, d := range due {

@@ -73,9 +73,13 @@ func (p *peer) send(now time.Duration, clock int64, nonce uint64) (q heartbeatRe
 	}
 	p.missed++
 	for _, g := range []*group{p.region, p.cluster} {
-		if g != nil {
+		if g == nil {
+			continue
+		}
+		g.credit = max(g.credit-1, 0)
+		// Every sibling gets heartbeats, even a dead one. Those must not keep a cluster silent of which one replica has returned.
+		if g == p.region || !g.state.Silent || now-p.lastHeard < answeringWindow {
 			g.window.Send(now)
-			g.credit = max(g.credit-1, 0)
 		}
 	}
 	p.seq++

@@ -21,6 +21,7 @@ func (o *observer) beat(now time.Duration, wallNanos int64, region string) (d di
 	if r == nil {
 		return d, false
 	}
+	o.beaten = now
 	return o.dispatch(now, wallNanos, r.pick(now, o.lastHeard(r))), true
 }
 

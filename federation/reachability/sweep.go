@@ -108,7 +108,15 @@ func (q *sweeper) sweep(ctx context.Context) {
 	}
 
 	results := append(first, second...)
-	if q.findings.judge(results, zoneSizes) {
+	zonesChanged := q.findings.judge(results, zoneSizes)
+	switch {
+	case q.findings.answering() > 0 && slices.ContainsFunc(results, func(r result) bool { return r.ok }):
+		reach = catalog.ControlPlaneLost
+	case q.findings.answering() == 0 && !q.localError.Load():
+		reach = catalog.Out
+	}
+	q.noteSweep(ctx, q.cluster, reach, &q.findings) // first, because a large cluster has thousands of sets to report
+	if zonesChanged {
 		for _, b := range q.swept() {
 			q.report(b.Set)
 		}
@@ -119,13 +127,6 @@ func (q *sweeper) sweep(ctx context.Context) {
 			q.queue.noteFailure(e)
 		}
 	}
-	switch {
-	case q.findings.answering() > 0 && slices.ContainsFunc(results, func(r result) bool { return r.ok }):
-		reach = catalog.ControlPlaneLost
-	case q.findings.answering() == 0 && !q.localError.Load():
-		reach = catalog.Out
-	}
-	q.noteSweep(ctx, q.cluster, reach, &q.findings)
 }
 
 // admit waits until the sweep may begin, and returns how many endpoints it probes. The first sweep decides the verdict, so it is one

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"sync"
 	"time"
 
@@ -58,7 +57,7 @@ type contact struct {
 func newIdleTransport(t *voteTransport, o *Options) *idleTransport {
 	return &idleTransport{
 		voteTransport: t,
-		running:       cmp.Or(o.Running, new(wait.Clock)),
+		running:       o.Running,
 		every:         min(o.Timing.Heartbeat, o.Timing.Lease, defaultHeartbeat) / heartbeatsPerTimeout,
 		followers:     map[raft.ServerID]*contact{},
 	}

@@ -102,9 +102,9 @@ func TestIdleLeaderSendsLittleMoreThanItsHeartbeats(t *testing.T) {
 	withIdlePair(t, func(p idlePair) {
 		before := p.sent.requests.Load()
 		time.Sleep(time.Minute)
-		// Raft sends about 22 heartbeats a second. It would also send the commit index 13 times a second, which is reduced to once.
-		if rate := (p.sent.requests.Load() - before) / 60; rate < 20 || rate > 25 {
-			p.Errorf("expected about 23 requests a second, found %d", rate)
+		// Raft would send about 22 heartbeats a second, and the commit index 13 times. That is reduced to ten, and once.
+		if rate := (p.sent.requests.Load() - before) / 60; rate < 10 || rate > 12 {
+			p.Errorf("expected about 11 requests a second, found %d", rate)
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/wait"
 )
 
 // Node is this replica's part in the region's Raft.
@@ -68,7 +66,7 @@ func (n *Node) start() error {
 	n.metrics = newMetrics(n)
 	n.machine.onApplied = n.metrics.countCommand
 	n.stream = newTrackedStream(n.opts.Stream)
-	n.watch = newDiskWatch(cmp.Or(n.opts.Running, new(wait.Clock)), n.metrics.observeWrite, n.diskChanged)
+	n.watch = newDiskWatch(n.opts.Running, n.metrics.observeWrite, n.diskChanged)
 	n.watch.beforeWrite = n.opts.BeforeWrite
 	// Send one request at a time to each follower. With pipelining, a rejected request (as on
 	// a full disk) can block hashicorp/raft 1.7 forever if two more were sent after it. The

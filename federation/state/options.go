@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -71,6 +72,10 @@ type Options struct {
 }
 
 func (o *Options) setDefaults() {
+	if o.Running == nil {
+		o.Running = new(wait.Clock)
+		o.Running.In(context.Background()) // starts its ticks
+	}
 	t := &o.Timing
 	t.Heartbeat = cmp.Or(t.Heartbeat, defaultHeartbeat)
 	t.Election = cmp.Or(t.Election, t.Heartbeat)

@@ -2,6 +2,7 @@ package wait
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -142,17 +143,22 @@ func (c *Clock) setTimer(now time.Time) {
 // deadline. A pause uses up a tenth of d at most.
 func WithRunningTimeout(ctx context.Context, d time.Duration, cause error) (context.Context, context.CancelFunc) {
 	clock := ClockOf(ctx)
-	stop := clock.Watch(d / 10)
+	stop := sync.OnceFunc(clock.Watch(d / 10))
 	end := clock.Now() + d
 	ctx, cancel := context.WithCancelCause(ctx)
-	go func() {
-		defer stop()
-		for left := d; left > 0; left = end - clock.Now() {
-			if !For(ctx, left) {
-				return
-			}
+	var timer *time.Timer
+	timer = time.AfterFunc(math.MaxInt64, func() { // it is set below, when the variable has its value
+		if left := end - clock.Now(); left > 0 && ctx.Err() == nil {
+			timer.Reset(left)
+			return
 		}
 		cancel(cause)
-	}()
-	return ctx, func() { cancel(nil) }
+		stop()
+	})
+	timer.Reset(d)
+	return ctx, func() {
+		cancel(nil)
+		timer.Stop()
+		stop()
+	}
 }

@@ -34,7 +34,7 @@ func Client(connect Connect, extra ...grpc.DialOption) (*grpc.ClientConn, error)
 		grpc.WithUserAgent(userAgentPrefix + strconv.Itoa(raftprotocol.Newest)),
 		grpc.WithReadBufferSize(0), // TLS below has one
 		grpc.WithDisableServiceConfig(),
-		grpc.WithIdleTimeout(5 * time.Minute),
+		grpc.WithIdleTimeout(time.Minute), // an unused connection still costs its pings
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxMessage), grpc.MaxCallSendMsgSize(MaxMessage)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.WithConnectParams(grpc.ConnectParams{

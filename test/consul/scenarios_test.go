@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -33,10 +34,8 @@ func scenarios() []scenario {
 		{name: "At 1,000 queries a second", measure: underQueries},
 		{name: "A new endpoint", measure: newEndpoint},
 		{name: "An endpoint fails", measure: endpointFails},
-		{name: "An endpoint with federator's default check fails", measure: endpointWithDefaultCheckFails},
 		{name: "A region is killed", measure: regionKilled},
 		{name: "A region goes dark", measure: regionDark, together: true},
-		{name: "A region goes dark behind a caching resolver", measure: regionDarkBehindResolver, together: true},
 		{name: "A region is dark for 1 s", measure: shortOutage},
 		{name: "Only a region's servers are killed", measure: serversKilled},
 		{name: "Ten minutes of 20 % loss", measure: packetLoss, together: true},
@@ -100,54 +99,53 @@ func newEndpoint(s *site) ([]consul.Figure, error) {
 	old := s.Machine(east, "apps").Address()
 	added := checkedEndpoint(growingService, s.web[east])
 	client := s.startClient(s.lookupOf(growingService), 10*time.Millisecond, old)
-	r, err := s.follow(client, func() { s.add(east, added) }, old+" "+added.address, time.Second)
+	began := time.Now()
+	s.add(east, added)
+	r, err := s.follow(client, began, old+" "+added.address, time.Second)
 	s.remove(east, added)
 	return []consul.Figure{{Row: "another region answers with it after", Unit: result.Seconds, Value: r.After.Seconds()}}, err
 }
 
 func endpointFails(s *site) ([]consul.Figure, error) {
-	r, err := s.failOver(s.call, s.web[east].Kill)
+	r, err := s.failOver(s.web[east].Kill, s.call, s.callOf(defaultService, s.lookup))
 	s.Must(s.web[east].Revive())
-	return failoverFigures(r), err
-}
-
-func endpointWithDefaultCheckFails(s *site) ([]consul.Figure, error) {
-	r, err := s.failOver(s.callOf(defaultService, s.lookup), s.web[east].Kill)
-	s.Must(s.web[east].Revive())
-	return failoverFigures(r), err
+	return append(failoverFigures("", r[0]), failoverFigures("with federator's default check, ", r[1])...), err
 }
 
 func regionKilled(s *site) ([]consul.Figure, error) {
-	r, err := s.failOver(s.call, func() {
+	r, err := s.failOver(func() {
 		s.web[east].Kill()
 		s.kill(east, true)
 		for _, server := range s.apps[east] {
 			server.Kill()
 		}
-	})
+	}, s.call)
 	s.Must(s.web[east].Revive())
 	for _, server := range s.apps[east] {
 		s.Must(server.Revive())
 	}
 	s.restore()
-	return failoverFigures(r), err
+	return failoverFigures("", r[0]), err
 }
 
 func regionDark(s *site) ([]consul.Figure, error) {
-	r, err := s.goDark(s.call)
-	return append(failoverFigures(r), consul.Figure{Row: "a call then takes", Unit: result.Seconds, Value: r.Latency.Seconds()}), err
-}
-
-func regionDarkBehindResolver(s *site) ([]consul.Figure, error) {
-	r, err := s.goDark(s.callOf(calledService, s.cachedLookup))
-	return failoverFigures(r), err
-}
-
-func (s *site) goDark(call load.Call) (consul.Recovery, error) {
-	r, err := s.failOver(call, func() { s.Must(s.Net.Isolate(east)) })
+	s.awaitCalm()
+	r, err := s.failOver(func() { s.Must(s.Net.Isolate(east)) }, s.call, s.callOf(calledService, s.cachedLookup))
 	s.mendEast()
 	s.restore()
-	return r, err
+	latency := consul.Figure{Row: "a call then takes", Unit: result.Seconds, Value: r[0].Latency.Seconds()}
+	return slices.Concat(failoverFigures("", r[0]), []consul.Figure{latency}, failoverFigures("behind a caching resolver, ", r[1])), err
+}
+
+// awaitCalm waits until the last fault is so long ago that the path is trusted again.
+func (s *site) awaitCalm() {
+	time.Sleep(result.Size(2*time.Minute, 0) - time.Since(s.restored))
+}
+
+// restore ends a fault.
+func (s *site) restore() {
+	s.system.restore()
+	s.restored = time.Now()
 }
 
 func (s *site) mendEast() {
@@ -169,10 +167,10 @@ func shortOutage(s *site) ([]consul.Figure, error) {
 	}, nil
 }
 
-func failoverFigures(r consul.Recovery) []consul.Figure {
+func failoverFigures(prefix string, r consul.Recovery) []consul.Figure {
 	return []consul.Figure{
-		{Row: "calls succeed again after", Unit: result.Seconds, Value: r.After.Seconds()},
-		{Row: "failed calls", Value: float64(r.Failed)},
+		{Row: prefix + "calls succeed again after", Unit: result.Seconds, Value: r.After.Seconds()},
+		{Row: prefix + "failed calls", Value: float64(r.Failed)},
 	}
 }
 
@@ -195,7 +193,7 @@ func packetLoss(s *site) ([]consul.Figure, error) {
 
 // suddenBursts begins on a path that has been perfect for long enough to be trusted.
 func suddenBursts(s *site) ([]consul.Figure, error) {
-	time.Sleep(result.Size(3*time.Minute, 0))
+	s.awaitCalm()
 	return s.lookUpOnBadPath(wan.Link{BurstEvery: time.Second, BurstFor: 150 * time.Millisecond}, 30*time.Second)
 }
 
@@ -222,18 +220,24 @@ func (s *site) startClient(call load.Call, interval time.Duration, want string) 
 	return client
 }
 
-// failOver measures a fault after which the plain client must call south.
-func (s *site) failOver(call load.Call, fault func()) (consul.Recovery, error) {
-	client := s.startClient(call, callInterval, s.web[east].Address)
-	// Consul's lookups can succeed and fail in turns, with the period of its timeout for a connection.
-	const steady = 10 * time.Second
-	return s.follow(client, fault, s.web[south].Address, steady)
+// failOver measures a fault after which plain clients must call south. It returns a result for each client.
+func (s *site) failOver(fault func(), calls ...load.Call) (results []consul.Recovery, errs error) {
+	var clients []*load.Load
+	for _, call := range calls {
+		clients = append(clients, s.startClient(call, callInterval, s.web[east].Address))
+	}
+	began := time.Now()
+	fault()
+	for _, client := range clients {
+		// Consul's lookups can succeed and fail in turns, with the period of its timeout for a connection.
+		r, err := s.follow(client, began, s.web[south].Address, 10*time.Second)
+		results, errs = append(results, r), errors.Join(errs, err)
+	}
+	return results, errs
 }
 
-// follow makes a change, waits until the client has had the answer want for some time, and stops it.
-func (s *site) follow(client *load.Load, change func(), want string, steady time.Duration) (consul.Recovery, error) {
-	began := time.Now()
-	change()
+// follow waits until the client has had the answer want for some time, and stops it. began is the time of the change.
+func (s *site) follow(client *load.Load, began time.Time, want string, steady time.Duration) (consul.Recovery, error) {
 	s.awaitSteady(client, began, want, steady)
 	return consul.JudgeRecovery(client.Stop(), began, want)
 }

@@ -77,6 +77,8 @@ type site struct {
 	web     map[string]*fleet.Endpoint
 	apps    map[string][]*fleet.Endpoint
 	lookups atomic.Int64
+	// restored is when the last fault ended.
+	restored time.Time
 }
 
 func newSite(t *testing.T, heading string, newSystem func(*world.World) system) *site {
@@ -152,7 +154,10 @@ func (s *site) setLinks(link wan.Link) {
 
 // startResolver starts dnsmasq on the client's machine. It caches, and forwards to the servers of west.
 func (s *site) startResolver() {
-	args := []string{"dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--pid-file=", "--user=root"}
+	args := []string{
+		"dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--pid-file=", "--user=root",
+		"--all-servers",
+	}
 	for _, server := range serverMachines(s.World, west) {
 		args = append(args, "--server="+server.Address()+"#8600")
 	}

@@ -115,8 +115,8 @@ func OverlooksSilence() Mutant {
 func JudgesHastily() Mutant {
 	return Mutant{
 		Name: "judges-hastily", File: "federation/gossip/verdict/verdict.go",
-		Old: "\t\tSilence:  2 * time.Second,\n\t\tMinSent:  24,\n",
-		New: "\t\tSilence:  mutantOr(MUTATED, 300*time.Millisecond, 2*time.Second),\n\t\tMinSent:  mutantOr(MUTATED, 4, 24),\n",
+		Old: "\t\tSilence: 2 * time.Second,\n\t\tMinSent: 24,\n",
+		New: "\t\tSilence: mutantOr(MUTATED, 300*time.Millisecond, 2*time.Second),\n\t\tMinSent: mutantOr(MUTATED, 4, 24),\n",
 		Why: "four echoes in a row that are not answered make a region silent, which 20 % loss does all the time",
 	}
 }
@@ -125,8 +125,8 @@ func JudgesHastily() Mutant {
 func JudgesLate() Mutant {
 	return Mutant{
 		Name: "judges-late", File: "federation/gossip/verdict/verdict.go",
-		Old: "\t\tSilence:  ",
-		New: "\t\tSilence:  mutantOr(MUTATED, 3*time.Second, 0) + ",
+		Old: "\t\tSilence: ",
+		New: "\t\tSilence: mutantOr(MUTATED, 3*time.Second, 0) + ",
 		Why: "a region has to be silent for five seconds instead of two, so that lookups name a lost one three seconds longer",
 	}
 }

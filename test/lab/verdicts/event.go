@@ -11,6 +11,8 @@ type What string
 
 // The verdicts, in the order in which they are reached.
 const (
+	// Detour: the agent sends the region's traffic elsewhere, before a verdict.
+	Detour What = "detour"
 	// Silent: the region's replicas answer nobody any more.
 	Silent What = "silent"
 	// Out: nor do its endpoints.
@@ -52,6 +54,8 @@ func parse(line string) (e Event, ok bool) {
 	}
 	e.Of = attribute(rest, "peer")
 	switch {
+	case strings.Contains(rest, `its traffic takes a detour"`):
+		e.What = Detour
 	case strings.Contains(rest, `msg="the replicas of a region are unreachable; probing its endpoints"`):
 		e.What = Silent
 	case strings.Contains(rest, `msg="finished probing an unreachable region"`):

@@ -57,12 +57,13 @@ func (s Stall) explains(at time.Time) bool {
 	return !at.Before(s.At.Add(-s.Late-time.Second)) && at.Before(s.At.Add(3*time.Second))
 }
 
-// False returns the false alarms, which are reports of a silent region that no outage
+// False returns the false alarms, which are detours and reports of a silent region that no outage
 // explains. Those that a stall explains are returned separately.
 func False(events []Event, outages []Outage, stalls []Stall) (wrong, ofStalls []Event) {
 	for _, e := range events {
 		switch {
-		case e.What != Silent || slices.ContainsFunc(outages, func(o Outage) bool { return o.Explains(e.By.Region, e.Of, e.At) }):
+		case e.What != Silent && e.What != Detour:
+		case slices.ContainsFunc(outages, func(o Outage) bool { return o.Explains(e.By.Region, e.Of, e.At) }):
 		case slices.ContainsFunc(stalls, func(s Stall) bool { return s.explains(e.At) }):
 			ofStalls = append(ofStalls, e)
 		default:

@@ -84,6 +84,8 @@ func TestAVerdictIsFalseUnlessALossOfOneOfItsRegionsExplainsIt(t *testing.T) {
 		{event(102, "east-0", "west", Silent), 0, 0}, // it is alone
 		{event(102, "west-0", "south", Silent), 1, 0},
 		{event(99, "west-0", "east", Silent), 1, 0},
+		{event(99, "west-0", "east", Detour), 1, 0},
+		{event(101, "west-0", "east", Detour), 0, 0},
 		{event(154, "west-0", "east", Silent), 0, 0},
 		{event(156, "west-0", "east", Silent), 1, 0},
 		{event(156, "west-0", "east", Out), 0, 0}, // said of a silent one

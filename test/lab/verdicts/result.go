@@ -11,10 +11,12 @@ import (
 
 // Result is what happened in one world.
 type Result struct {
-	World    string
-	Weathers []string
-	Seed     uint64
-	Date     time.Time
+	// Detours counts those around a region that had failed, and Throttled the periods in which starved agents used up their quota.
+	Detours, Throttled int
+	World              string
+	Weathers           []string
+	Seed               uint64
+	Date               time.Time
 	// Elapsed is how long the run took; Quiet how long the pair of regions with the
 	// most losses had none.
 	Elapsed, Quiet     time.Duration

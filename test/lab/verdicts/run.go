@@ -22,8 +22,6 @@ import (
 const (
 	// replicas is how many agents a region has.
 	replicas = 3
-	// service is what every region serves.
-	service = "shop/checkout"
 	// patience limits the wait for a condition at the start. By default it also limits the
 	// waits for a failure and for a recovery to be detected.
 	patience = 90 * time.Second
@@ -59,6 +57,8 @@ type Options struct {
 	UntilFalse bool
 	// UntilLoss ends it with the first real loss that can be judged.
 	UntilLoss bool
+	// MilliCPU limits the CPU time of all agents together, unless it is 0. No region is lost then.
+	MilliCPU int
 	// Keep is a directory for the agents' logs, "" for none.
 	Keep string
 }
@@ -120,7 +120,7 @@ func (r *run) build() {
 			r.must(err)
 			r.endpoints[region] = append(r.endpoints[region], r.fleet.EndpointAt(h.Address(), h.Listen))
 		}
-		r.fleet.Serve(region, fleet.ServicesFile(service, r.endpoints[region]...))
+		r.fleet.Serve(region, r.servicesOf(region))
 	}
 	r.fleet.Grow(replicas, r.net.Regions()...)
 	for _, a := range r.fleet.Replicas("") {
@@ -194,9 +194,14 @@ func (r *run) live() {
 	done := make(chan struct{})
 	r.waiting.Go(func() { every(sampling, done, func(time.Time) { r.sample() }) })
 	r.waiting.Go(func() { every(200*time.Millisecond, done, r.glance) })
+	r.startClients(done)
 	defer close(done)
 	r.fleet.Record() // of who waits for a CPU, from now on
-	var again []int  // of the plan: the losses that could not be judged
+	if r.opt.MilliCPU > 0 {
+		r.starve()
+		return
+	}
+	var again []int // of the plan: the losses that could not be judged
 	for i, l := range plan {
 		r.must(r.net.Base(r.weather(i).Link))
 		r.pass(r.began.Add(l.At))
@@ -350,6 +355,11 @@ func (r *run) judge() {
 	res.Elapsed, res.Quiet = now.Sub(r.began), Quiet(r.net.Regions(), r.outages, r.began, now)
 	res.Agents, res.Counts, res.Cores = len(r.agents), r.tally.sum, runtime.NumCPU()
 	res.False, res.OfStalls = False(r.watch.Events(), r.outages, r.stalls)
+	for _, e := range r.watch.Events() {
+		if e.What == Detour && !slices.Contains(res.False, e) && !slices.Contains(res.OfStalls, e) {
+			res.Detours++
+		}
+	}
 	res.Stalls, res.Late = len(r.stalls), r.late
 	res.Priority = fmt.Sprintf("WAN and memberlist: %s; agents: %s", priority(os.Getpid()), priority(r.fleet.Replicas("")[0].PID()))
 	for _, l := range r.loads {

@@ -16,7 +16,7 @@ import (
 // Counts are counters of agents.
 type Counts struct {
 	Sent, Answered float64 // echoes to other regions
-	Pauses         float64 // times an agent stood still for more than 250 ms
+	Pauses         float64 // times an agent stood still for 200 ms or more
 	CPU            float64 // seconds
 }
 

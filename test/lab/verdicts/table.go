@@ -22,10 +22,11 @@ func Table(results []Result) string {
 	row("network conditions, alternating", func(r Result) string { return strings.Join(r.Weathers, "; ") })
 	row("start, seed", func(r Result) string { return fmt.Sprintf("%s, %d", r.Date.Format("2006-01-02 15:04 UTC"), r.Seed) })
 	row("time without a region failure, minimum over all pairs of regions", func(r Result) string { return minutes(r.Quiet) })
-	row("**false alarms**", func(r Result) string { return fmt.Sprintf("**%d**", len(r.False)) })
+	row("**false alarms and false detours**", func(r Result) string { return fmt.Sprintf("**%d**", len(r.False)) })
 	row("alarms caused by stalls of the simulated WAN", func(r Result) string {
 		return fmt.Sprintf("%d, in %d stalls of 1 s or more; longest delay %.1f s", len(r.OfStalls), r.Stalls, r.Late.Seconds())
 	})
+	row("detours around a region that had failed", func(r Result) string { return fmt.Sprint(r.Detours) })
 	row("region failures", func(r Result) string { return kinds(r.Losses) })
 	row("**time until all other agents report `silent`** (median / worst)", func(r Result) string {
 		return "**" + middleAndWorst(each(r.Losses, func(l SeenLoss) time.Duration { return l.Silent })) + "**"
@@ -63,7 +64,7 @@ func Conditions(results []Result) string {
 		return fmt.Sprintf("%.1f / %.1f on %d cores", r.LoadMean, r.LoadMost, r.Cores)
 	})
 	row("scheduling priority", func(r Result) string { return r.Priority })
-	row("agent pauses longer than 250 ms", func(r Result) string { return fmt.Sprintf("%.0f", r.Counts.Pauses) })
+	row("agent pauses of 200 ms or more", func(r Result) string { return fmt.Sprintf("%.0f", r.Counts.Pauses) })
 	return b.String()
 }
 

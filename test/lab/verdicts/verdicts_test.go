@@ -31,6 +31,7 @@ func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Parallel()
 	binary := fleet.Program(t)
 	results := make([]verdicts.Result, len(verdicts.Worlds()))
 	var mu sync.Mutex
@@ -55,6 +56,23 @@ func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *
 	})
 	if long {
 		publish(t, results)
+	}
+}
+
+// The nine agents share a quota of CPU time that is below what they need at rest, so all of them are paused again and again.
+func TestRegionsLiveWithStarvedAgents(t *testing.T) {
+	suite.Full.Require(t)
+	length, _, err := verdicts.Length()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Parallel()
+	perfect := verdicts.World{Name: "starved"}
+	r := verdicts.Run(t, verdicts.Options{Binary: fleet.Program(t), World: perfect, Seed: lab.Seed(), Length: length, MilliCPU: 100})
+	periods := int(length / (100 * time.Millisecond))
+	t.Logf("throttled in %d of %d periods", r.Throttled, periods)
+	if len(r.False) > 0 || r.Throttled < periods/2 {
+		t.Errorf("expected agents that are throttled most of the time, and no false alarm, found %v", r.False)
 	}
 }
 
@@ -93,7 +111,7 @@ func TestAFederatorThatJudgesThreeSecondsLateIsCaught(t *testing.T) {
 func expect(t *testing.T, r verdicts.Result) {
 	t.Helper()
 	for _, e := range r.False {
-		t.Errorf("a false verdict: %s took %s for silent at %v", e.By, e.Of, e.At)
+		t.Errorf("a false alarm: %s", e)
 	}
 	count := 0
 	for _, l := range r.Losses {
@@ -109,6 +127,9 @@ func expect(t *testing.T, r verdicts.Result) {
 	}
 	if count == 0 {
 		t.Error("expected a real loss that can be judged, found none")
+	}
+	if r.Detours == 0 {
+		t.Error("expected a detour around a lost region, found none, so false ones would not have shown either")
 	}
 	if r.Counts.Answered == 0 {
 		t.Error("expected answered echoes, found none")
