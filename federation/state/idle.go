@@ -67,10 +67,14 @@ func newIdleTransport(t *voteTransport, o *Options) *idleTransport {
 func (t *idleTransport) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
 ) error {
+	var wasHeld bool
 	if isHeartbeat(request) {
-		time.Sleep(t.untilHeartbeat(id))
+		delay := t.untilHeartbeat(id)
+		time.Sleep(delay)
+		wasHeld = delay > 0
+	} else {
+		wasHeld = t.hold(id, request)
 	}
-	wasHeld := t.hold(id, request)
 	if wasHeld && t.hasLostLeadership() {
 		// Repeat the follower's last answer. Raft would log a rejection or an error, and has no use for either.
 		*response = raft.AppendEntriesResponse{Term: request.Term, LastLog: request.PrevLogEntry, Success: true}
@@ -98,7 +102,7 @@ func (t *idleTransport) untilHeartbeat(id raft.ServerID) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	tick := t.running.UntilPoll(t.every)
-	if c := t.followers[id]; c == nil || time.Since(c.lastHeartbeat)+tick >= t.every+lateHeartbeat {
+	if c := t.followers[id]; c == nil || t.lastIndex == 0 || time.Since(c.lastHeartbeat)+tick >= t.every+lateHeartbeat {
 		return 0
 	}
 	return tick
