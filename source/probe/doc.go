@@ -18,9 +18,7 @@
 // A probe that fails for a reason on this machine has no result; see [IsInconclusive]. A probe
 // connects only to the endpoint's address, and never uses a proxy or a DNS name.
 //
-// [Sample] picks a few endpoints of a region whose replicas are unreachable. Probing them tells a
-// dead region from one that lost only its control plane. For a service without a check, the probe
-// connects to the first TCP port.
+// [Round] makes the probes of a caller that judges many targets together.
 //
 // The package uses package time, so tests can run under testing/synctest.
 package probe
