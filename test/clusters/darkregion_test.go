@@ -57,6 +57,9 @@ func TestDarkRegion(t *testing.T) {
 		t.Logf("%d calls failed, and the last began %.2f s after the region went dark", len(failed), took.Seconds())
 		if took > darkRegionLimit {
 			t.Errorf("calls failed for more than %s", darkRegionLimit)
+			for _, call := range failed {
+				t.Logf("at %.2f s: %v", call.began.Sub(dark).Seconds(), call.err)
+			}
 		}
 		must.OK(t, f.world.Heal())
 	}
