@@ -76,6 +76,13 @@ func (c *Conditions) AccessStatus(o *access.Object, services []*Service, trustDo
 	return status
 }
 
+// RequiresMTLS reports whether a policy or a default keeps plain clients from all ports of a service.
+func (c *Conditions) RequiresMTLS(s *Service) bool {
+	policy := c.MTLS[s.Name.String()]
+	isOpen := func(p Port) bool { return (policy == nil || !policy.Covers(p)) && !c.strictByDefault(s, p) }
+	return len(s.Ports) > 0 && !slices.ContainsFunc(s.Ports, isOpen)
+}
+
 // strictByDefault reports whether the defaults make a port strict in every cluster.
 func (c *Conditions) strictByDefault(s *Service, p Port) bool {
 	return c.Defaults.AnyStrict() && !slices.ContainsFunc(s.Backends, func(b Backend) bool {

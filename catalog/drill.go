@@ -188,6 +188,8 @@ type Drill struct {
 	Calls CallBudget `json:"calls,omitzero"`
 	// WatchAfter is for how long after the return calls are still judged. The default is [DefaultWatchAfter].
 	WatchAfter Duration `json:"watchAfter,omitempty"`
+	// CloseConnections makes machines close their kept connections, as the field of [Policy] does.
+	CloseConnections bool `json:"closeConnections,omitempty"`
 	// Forced is true if the operator started the drill although its plan was unsafe. Safety rules do not abort it, but it still
 	// never leaves a service without endpoints.
 	Forced bool    `json:"forced,omitempty"`
@@ -288,6 +290,8 @@ type Schedule struct {
 	Objective Duration `json:"objective,omitempty"`
 	// Calls says how much worse the calls of applications may get before the drill is aborted.
 	Calls CallBudget `json:"calls,omitzero" protocol:"19"`
+	// CloseConnections makes machines close the kept connections in the scope.
+	CloseConnections bool `json:"closeConnections,omitempty" protocol:"22"`
 	// Alarms abort a drill if they fail.
 	Alarms []Alarm `json:"alarms,omitempty"`
 }

@@ -60,6 +60,9 @@ func ValidateDrill(d Drill) error {
 	}
 	errs = append(errs, d.faultErrors()...)
 	errs = append(errs, d.Calls.validate())
+	if d.CloseConnections && d.Kind != DrillEvacuate {
+		errs = append(errs, errors.New("closeConnections: only a drill of the kind evacuate moves connections"))
+	}
 	if after := time.Duration(d.WatchAfter); after < 0 || after > MaxWatchAfter {
 		errs = append(errs, fmt.Errorf("watchAfter: expected at most %s, found %s", MaxWatchAfter, after))
 	}

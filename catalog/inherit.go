@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// HasFixedOrder and SkipsProbes return the values of those fields.
-func (p *Policy) HasFixedOrder() bool { return isTrue(p.FixedOrder) }
-func (p *Policy) SkipsProbes() bool   { return isTrue(p.SkipProbes) }
+// HasFixedOrder, SkipsProbes and ClosesConnections return the values of those fields.
+func (p *Policy) HasFixedOrder() bool     { return isTrue(p.FixedOrder) }
+func (p *Policy) SkipsProbes() bool       { return isTrue(p.SkipProbes) }
+func (p *Policy) ClosesConnections() bool { return isTrue(p.CloseConnections) }
 
 func isTrue(b *bool) bool { return b != nil && *b }
 
@@ -36,6 +37,8 @@ func (p Policy) MeansTheSame(other Policy) bool {
 		policy.Inherit = nil
 		policy.FixedOrder = new(policy.HasFixedOrder())
 		policy.SkipProbes = new(policy.SkipsProbes())
+		policy.CloseConnections = new(policy.ClosesConnections())
+		policy.IgnoreCallers = orList(policy.IgnoreCallers, []string{})
 		policy.RegionOrder = orList(policy.RegionOrder, []string{})
 		policy.RegionOrderFrom = orMap(policy.RegionOrderFrom, map[string][]string{})
 		policy.Weights = orMap(policy.Weights, map[string]uint32{})
@@ -79,6 +82,8 @@ func (p Policy) Inheriting(from Policy) Policy {
 	p.Capacity = cmp.Or(p.Capacity, from.Capacity)
 	p.Failback = cmp.Or(p.Failback, from.Failback)
 	p.SkipProbes = cmp.Or(p.SkipProbes, from.SkipProbes)
+	p.CloseConnections = cmp.Or(p.CloseConnections, from.CloseConnections)
+	p.IgnoreCallers = orList(p.IgnoreCallers, from.IgnoreCallers)
 	return p // the default policy cannot have the other fields
 }
 

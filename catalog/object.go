@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"encoding/json"
+	"net/netip"
 	"time"
 )
 
@@ -101,6 +102,21 @@ type Policy struct {
 	SkipProbes *bool `json:"skipProbes,omitempty" protocol:"20"`
 	// TestRequest is sent during drills.
 	TestRequest *TestRequest `json:"testRequest,omitempty" protocol:"20"`
+	// CloseConnections makes machines close the kept connections of an endpoint that is evacuated, drilled or in maintenance.
+	CloseConnections *bool `json:"closeConnections,omitempty" protocol:"22"`
+	// IgnoreCallers are up to 32 networks, such as 10.0.9.0/24, whose connections machines neither report nor close. It is for
+	// monitoring, which calls each endpoint by its address.
+	IgnoreCallers []string `json:"ignoreCallers,omitzero" protocol:"22"`
+}
+
+// IgnoredNetworks returns [Policy.IgnoreCallers], without invalid entries.
+func (p *Policy) IgnoredNetworks() (networks []netip.Prefix) {
+	for _, written := range p.IgnoreCallers {
+		if network, err := netip.ParsePrefix(written); err == nil {
+			networks = append(networks, network)
+		}
+	}
+	return networks
 }
 
 // TestRequest is a harmless HTTP GET request to a service. It succeeds with a status from 200 to 299.
@@ -162,6 +178,8 @@ type Evacuation struct {
 	Reason   string    `json:"reason,omitempty"`
 	// Forced means that safety rules do not limit the evacuation, but it still never leaves a service without endpoints.
 	Forced bool `json:"forced,omitempty"`
+	// CloseConnections makes machines close their kept connections, as the field of [Policy] does.
+	CloseConnections bool `json:"closeConnections,omitempty"`
 }
 
 // Until is when the evacuation ends by the wall clock of the region it began in.

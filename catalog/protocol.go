@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"encoding/json"
+
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/raftprotocol"
 )
@@ -9,6 +11,9 @@ import (
 func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if k == "machine" && hasMachineScope(spec) { // a machine's join token
 		return raftprotocol.Machines
+	}
+	if (k == KindEvacuation || k == KindScopedEvacuation) && closesConnections(spec) {
+		return raftprotocol.KeptConnections
 	}
 	// kindindex lists the protocol that each field requires. A cluster's policy has an operator's fields, under the key "policy".
 	if k == KindClusterPolicy {
@@ -36,4 +41,9 @@ func (k ObjectKind) Protocol() int {
 		return raftprotocol.Networks
 	}
 	return kindindex.Stored[string(k)].Protocol
+}
+
+func closesConnections(evacuation []byte) bool {
+	var e struct{ CloseConnections bool }
+	return json.Unmarshal(evacuation, &e) == nil && e.CloseConnections
 }

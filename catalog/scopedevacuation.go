@@ -47,6 +47,8 @@ type ScopedEvacuation struct {
 	Reason  string    `json:"reason,omitempty"`
 	// Forced is as in [Evacuation].
 	Forced bool `json:"forced,omitempty"`
+	// CloseConnections makes machines close their kept connections, as the field of [Policy] does.
+	CloseConnections bool `json:"closeConnections,omitempty"`
 }
 
 // Until is when all traffic has returned, by the wall clock of the writer.

@@ -48,6 +48,7 @@ var rolloutFigures = regexp.MustCompile(`checkout-1-\w+|\b\d+s\b|us-west|eu-cent
 var (
 	requestRate     = regexp.MustCompile(`\d+\.\d[ /]`)
 	measuredLoad    = regexp.MustCompile(`get \d+ requests|\(\d+ %\)`)
+	seconds         = regexp.MustCompile(`\b(\d+m)?\d+s\b`)
 	endpointAddress = regexp.MustCompile(`\.[13]:\d+`) // either of the two in the zone
 )
 
@@ -60,6 +61,9 @@ func (s tutorialStep) comparableLines(output string) []string {
 	}
 	if strings.HasPrefix(s.command, "federator what-if") {
 		output = measuredLoad.ReplaceAllString(output, "_")
+	}
+	if strings.HasPrefix(s.command, "federator drill") {
+		output = seconds.ReplaceAllString(output, "_")
 	}
 	if strings.HasPrefix(s.command, "federator top") {
 		output = requestRate.ReplaceAllString(output, "_ ")
@@ -94,7 +98,8 @@ func (s tutorialStep) matches(output string) bool {
 
 // exitCode returns the code with which the command must exit.
 func (s tutorialStep) exitCode() int {
-	if strings.HasPrefix(s.command, "federator rollout") || s.command == "federator check" || strings.Contains(s.command, "--factor") {
+	if strings.HasPrefix(s.command, "federator rollout") || s.command == "federator check" || strings.Contains(s.command, "--factor") ||
+		strings.Contains(s.output, "verdict: failed") {
 		return 3
 	}
 	return 0
@@ -206,7 +211,9 @@ func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 		case os.Geteuid() != 0 && strings.Contains(step.command+step.output, "/hello"):
 			t.Logf("left out, because it needs root: %s", step.command)
 		case strings.Contains(step.command, "http.server"):
-			term.start(t, step.command, "msg=registered")
+			term.start(t, strings.TrimSuffix(step.command, " &"), "msg=registered")
+		case strings.HasSuffix(step.command, " &"):
+			term.start(t, strings.TrimSuffix(step.command, " &"), strings.TrimSpace(step.output))
 		case strings.HasPrefix(step.command, "export "):
 			term.exports += step.command + "\n"
 		case readOnly.MatchString(step.command):

@@ -50,6 +50,8 @@ type policySpec struct {
 	OutsideTraffic          *catalog.OutsideTraffic `json:"outsideTraffic,omitempty"`
 	SkipProbes              *bool                   `json:"skipProbes,omitempty"`
 	TestRequest             *catalog.TestRequest    `json:"testRequest,omitempty"`
+	CloseConnections        *bool                   `json:"closeConnections,omitempty"`
+	IgnoreCallers           []string                `json:"ignoreCallers,omitzero"`
 }
 
 type capacitySpec struct {
@@ -80,7 +82,7 @@ func readPolicy(d *Document) catalog.Policy {
 		Inherit: s.Inherit, RegionOrder: s.RegionOrder, FixedOrder: s.FixedOrder, FailoverRegions: s.FailoverRegions,
 		OverprovisioningPercent: s.OverprovisioningPercent, PanicThresholdPercent: s.PanicThresholdPercent, Ramp: s.Ramp, Safety: s.Safety,
 		RegionGroups: s.RegionGroups, SpreadWithin: s.SpreadWithin, Failback: s.Failback, OutsideTraffic: s.OutsideTraffic,
-		SkipProbes: s.SkipProbes, TestRequest: s.TestRequest,
+		SkipProbes: s.SkipProbes, TestRequest: s.TestRequest, CloseConnections: s.CloseConnections, IgnoreCallers: s.IgnoreCallers,
 	}
 	if !d.OK() {
 		return p
@@ -134,7 +136,7 @@ func printPolicy(name string, p catalog.Policy) any {
 		Inherit: p.Inherit, RegionOrder: p.RegionOrder, FixedOrder: p.FixedOrder, FailoverRegions: p.FailoverRegions,
 		OverprovisioningPercent: p.OverprovisioningPercent, PanicThresholdPercent: p.PanicThresholdPercent, Ramp: p.Ramp, Safety: p.Safety,
 		RegionGroups: p.RegionGroups, SpreadWithin: p.SpreadWithin, Failback: p.Failback, OutsideTraffic: p.OutsideTraffic,
-		SkipProbes: p.SkipProbes, TestRequest: p.TestRequest,
+		SkipProbes: p.SkipProbes, TestRequest: p.TestRequest, CloseConnections: p.CloseConnections, IgnoreCallers: p.IgnoreCallers,
 	}
 	if c := p.Capacity; c != nil {
 		s.Capacity = &capacitySpec{RequestsPerEndpoint: c.RequestsPerEndpoint, Load: c.Load}

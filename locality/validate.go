@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -96,6 +97,7 @@ func ValidatePolicy(name string, p catalog.Policy) []error {
 	if p.TestRequest != nil {
 		v.testRequest(named("testRequest"), name, *p.TestRequest)
 	}
+	v.ignoredCallers(named("ignoreCallers"), p.IgnoreCallers)
 	return v.errs
 }
 
@@ -258,6 +260,19 @@ func (v *validator) loadQuery(at field, policy string, q catalog.LoadQuery) {
 	}
 	if strings.TrimSpace(q.Query) == "" || len(q.Query) > maxQueryLength {
 		v.expect(at.dot("query"), "a PromQL expression of at most %d bytes; found %d bytes", maxQueryLength, len(q.Query))
+	}
+}
+
+func (v *validator) ignoredCallers(at field, networks []string) {
+	const most = 32
+	if len(networks) > most {
+		v.expect(at, "at most %d networks, found %d", most, len(networks))
+		return
+	}
+	for _, written := range networks {
+		if network, err := netip.ParsePrefix(written); err != nil || network.Bits() == 0 {
+			v.expect(at, "a network such as 10.0.9.0/24 or 10.0.9.7/32, which leaves some callers; found %.60q", written)
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/ingress/compile"
 	"github.com/federator/federator/ingress/publicdns"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/deadnodes"
@@ -30,6 +31,7 @@ import (
 	"github.com/federator/federator/signals/loadreport"
 	"github.com/federator/federator/source/hostnames/lookup"
 	"github.com/federator/federator/source/probe"
+	"github.com/federator/federator/telemetry/arrivals"
 	"github.com/federator/federator/telemetry/callgraph"
 	"github.com/federator/federator/telemetry/endpointhistory"
 	"github.com/federator/federator/telemetry/lookups"
@@ -45,6 +47,7 @@ type featureParts struct {
 	ingress  *compile.Follower
 	history  *endpointhistory.History
 	lookups  *lookups.Service
+	arrivals *arrivals.Service
 	demand   *demand.Service
 	health   *health.Monitor
 
@@ -92,12 +95,17 @@ func (r *featureParts) openFailover() (err error) {
 	lookedUp := func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string {
 		return r.lookups.InRegion(ctx).Callers(since)
 	}
+	r.arrivals = &arrivals.Service{Catalog: r.catalog, Exchange: r.exchange}
 	r.demand = demand.NewService(demand.Config{
 		Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial, LookedUp: lookedUp,
 		Query: func(ctx context.Context, server, query string) (float64, error) {
 			return alarms.QueryNamed(ctx, r.cfg.AlarmCredentials, server, query)
 		},
+		Served: func(ctx context.Context) arrivals.View {
+			return arrivals.NewView(r.arrivals.Read(ctx, &arrivalspb.Selection{OnlyLoads: true}))
+		},
 	})
+	r.arrivals.Loads = r.demand.Loads
 	r.drills = &drillrun.Runner{Region: r.region, Members: r.members, Peers: r.peers, Catalog: r.catalog, Gate: r.peers.Dialer.Gate, Log: r.log}
 	r.drills.AlarmCredentials = r.cfg.AlarmCredentials
 	if r.drills.Metrics, err = drillrun.NewMetrics(r.metrics); err != nil {
@@ -106,8 +114,13 @@ func (r *featureParts) openFailover() (err error) {
 	const noPreviousDrill = ""
 	r.drills.CutOff(noPreviousDrill) // blocks the other regions again if the cache shows a running isolation drill
 	r.drills.LookedUp = lookedUp
+	r.drills.LookedUpAnywhere = func(ctx context.Context) map[catalog.ServiceName][]string {
+		return r.lookups.Anywhere(ctx).Callers(time.Time{})
+	}
+	r.drills.Arrivals = r.arrivals
 	r.drills.Calls = &callgraph.Service{
 		TrustDomain: r.info.TrustDomain, Catalog: r.catalog, Exchange: r.exchange, Load: r.signals, External: r.external,
+		Arrivals: r.arrivals.Read,
 	}
 	r.rollouts = &rolloutrun.Runner{
 		Region: r.region, Members: r.members, Catalog: r.catalog, Load: r.signals, Log: r.log,

@@ -41,6 +41,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		deadNodes.Snapshot = r.kube.DeadNodes.Snapshot
 		checkErrors = append(checkErrors, r.kube.DeadNodes.Reasons)
 	}
+	r.arrivals.Machines = r.leases.Arrivals
 	// Evacuations use the same view of the federation as the plans of drills.
 	plans := r.drillService(store)
 	whatIf := &whatif.Service{
@@ -56,6 +57,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		(&endpointload.Service{Counter: r.xds.EndpointLoad, Exchange: r.exchange}).Feature(),
 		r.history.Feature(r.catalog, r.clock.Now),
 		r.lookups.Feature(),
+		r.arrivals.Feature(),
 		connprobe.Feature(r.members, r.peers, r.cfg.Zone),
 		selfcheck.PauseFeature(&r.running, r.info.Replica, r.region, r.log),
 		r.settings.Feature(),
@@ -67,7 +69,10 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.drills.Calls.Feature(),
 		whatIf.Feature(),
 		r.outside.Feature(),
-		(&evacuation.Service{Store: store, World: plans.PlanWorld, Load: r.load.Store}).Feature(r.region),
+		(&evacuation.Service{
+			Store: store, World: plans.PlanWorld, Load: r.load.Store,
+			Arrivals: r.arrivals.Read, OnlyReportingClients: r.drills.OnlyReportingClients, TestStandbys: r.drills.TestStandbys,
+		}).Feature(r.region),
 		failback.Feature(&failback.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Log: r.log}, &failback.Service{Store: store}),
 		r.rollouts.Feature(callers.Meta),
 		r.taps(callers.Meta),

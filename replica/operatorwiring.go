@@ -78,6 +78,7 @@ func (r *Replica) drillService(store *objectapi.Store) *drillrun.Service {
 		MeasuredTraffic: r.drills.MeasuredTraffic,
 		CallGraph:       r.drills.Calls.Graph,
 		Polls:           r.drills.Polls,
+		TestStandbys:    r.drills.TestStandbys,
 	}
 }
 

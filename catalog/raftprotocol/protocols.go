@@ -56,7 +56,9 @@ const (
 	// SafeDefaults added what the safe defaults of release 0.8 store.
 	// That includes anyAudience in edge policies.
 	SafeDefaults = 21
+	// KeptConnections added closeConnections and ignoreCallers.
+	KeptConnections = 22
 
 	// Newest is the highest protocol that this build understands.
-	Newest = SafeDefaults
+	Newest = KeptConnections
 )

@@ -54,12 +54,12 @@ func TestDrillWaitFollowsToTheEnd(t *testing.T) {
 		code  int
 		want  string
 	}{
-		"success":                     {&fakeAgent{}, exitOK, "objective: passed"},
+		"success":                     {&fakeAgent{}, exitOK, "verdict: passed"},
 		"aborted":                     {&fakeAgent{aborts: true}, exitProblems, "ended: aborted, alarm door: 503"},
-		"missed objective":            {&fakeAgent{missesObjective: true}, exitProblems, "objective: failed"},
-		"late samples of a region":    {&fakeAgent{lateSamples: true}, exitOK, "waiting for the samples of us-west\nobjective: passed"},
-		"no queries":                  {&fakeAgent{noQueries: true}, exitProblems, "ended: succeeded\nobjective: unproven"},
-		"an agent that restarts":      {&fakeAgent{flaky: true}, exitOK, "objective: passed"},
+		"missed objective":            {&fakeAgent{missesObjective: true}, exitProblems, "verdict: failed"},
+		"late samples of a region":    {&fakeAgent{lateSamples: true}, exitOK, "waiting for the samples of us-west\nverdict: passed"},
+		"no queries":                  {&fakeAgent{noQueries: true}, exitProblems, "ended: completed\nverdict: unproven"},
+		"an agent that restarts":      {&fakeAgent{flaky: true}, exitOK, "verdict: passed"},
 		"the agent stays unreachable": {nil, exitUnreachable, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -164,7 +164,7 @@ func TestDrillUsageErrors(t *testing.T) {
 
 func TestDrillPlanSucceedsWhenSafe(t *testing.T) {
 	out, errOut, code := runCLI(t, noStdin, "drill", "plan", "--evacuate", "us-west", "--socket", serve(t, &fakeAgent{healthy: true}))
-	if code != exitOK || !strings.Contains(out, "SAFE: nothing blocks the drill") {
+	if code != exitOK || !strings.Contains(out, "PASSED: nothing blocks the drill") {
 		t.Errorf("want success and a safe plan, got exit code %d, %s%s", code, out, errOut)
 	}
 }

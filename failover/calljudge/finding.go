@@ -46,6 +46,8 @@ type Finding struct {
 	Detail string `json:"detail,omitempty"`
 	// Silent is true if no call has been answered at all. Calls is then the number that was due.
 	Silent bool `json:"silent,omitempty"`
+	// Hanging is true if the server has accepted calls, and answers none. Calls is then the number that wait.
+	Hanging bool `json:"hanging,omitempty"`
 	// Calls is the number of calls on which the finding rests.
 	Calls uint64 `json:"calls"`
 	// Percent is the share of bad calls, where each caller has the same weight. PercentBefore is nil without earlier calls.
@@ -72,6 +74,10 @@ func (f Finding) String() string {
 	if f.Silent {
 		return fmt.Sprintf("no call to %s has been answered since its traffic moved, although %d were due at the earlier rate; "+
 			"its remaining endpoints may refuse connections or hang, which gRPC clients do not report", f.Service, f.Calls)
+	}
+	if f.Hanging {
+		return fmt.Sprintf("%s in %s accepts calls and does not answer them; %d from %s still wait",
+			f.Service, f.Region, f.Calls, cmp.Or(f.Caller, "several callers")) + f.whyNoAbort()
 	}
 	text := fmt.Sprintf("%g %% of %d calls", f.Percent, f.Calls)
 	if f.Caller == TestCaller {
@@ -103,15 +109,19 @@ func (f Finding) String() string {
 	if meaning := cmp.Or(f.Detail, f.Cause.Meaning()); meaning != "" {
 		text += ": " + meaning
 	}
+	return text + f.whyNoAbort()
+}
+
+func (f Finding) whyNoAbort() string {
 	switch {
 	case f.Support == Disputed && f.Caller == TestCaller:
-		text += "; the reported calls are fine, so this does not abort the drill"
+		return "; the reported calls are fine, so this does not abort the drill"
 	case f.Support == Disputed:
-		text += "; only " + f.Caller + " reports this, so it does not abort the drill"
+		return "; only " + f.Caller + " reports this, so it does not abort the drill"
 	case f.Repeated:
-		text += "; only this caller has reported worse calls in three such drills in a row, so it no longer aborts them"
+		return "; only this caller has reported worse calls in three such drills in a row, so it no longer aborts them"
 	}
-	return text
+	return ""
 }
 
 func describeTarget(service string, kind signals.Kind) string {

@@ -35,7 +35,24 @@ type Result struct {
 	ToldToLeave []string `json:"toldToLeave,omitempty"`
 	// Proof is nil in the result of an earlier release.
 	Proof *Proof `json:"proof,omitempty"`
+	// Departure is nil in the result of an earlier release, and empty in any region but that of the scope.
+	Departure *Departure `json:"departure,omitempty"`
 }
+
+// Departure says whether the real traffic has left the scope, as its machines and the load queries have measured it.
+type Departure struct {
+	// Left has the services whose traffic has left.
+	Left []string `json:"left,omitempty"`
+	// Stayed describes the clients that did not follow, and Late those that followed after the objective. Advice says what would
+	// move them, and Unknown why there is no evidence for some services. Each entry is a sentence.
+	Stayed  []string `json:"stayed,omitempty"`
+	Late    []string `json:"late,omitempty"`
+	Advice  []string `json:"advice,omitempty"`
+	Unknown []string `json:"unknown,omitempty"`
+}
+
+// HasStayed reports whether some traffic did not leave. d may be nil.
+func (d *Departure) HasStayed() bool { return d != nil && len(d.Stayed) > 0 }
 
 // Proof says which calls of a region's clients succeeded while the traffic was away. Calls that are no worse prove nothing if
 // there are none, or if they failed before the drill too.

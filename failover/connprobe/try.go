@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/failover/drillrun/testrequests"
 	"github.com/federator/federator/internal/api/connprobepb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/ownconn"
 )
 
 // docs/troubleshooting.md and the help of check state these limits.
@@ -153,7 +154,7 @@ func (t target) try(ctx context.Context) string {
 
 // connect opens and closes a connection, and sends nothing. It returns why that failed, or "".
 func connect(ctx context.Context, address string) string {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := (&net.Dialer{ControlContext: ownconn.Mark}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return describe(err)
 	}

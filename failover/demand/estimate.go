@@ -1,6 +1,7 @@
 package demand
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,7 +12,8 @@ import (
 //
 // The two differ by what is known already: other demand that is served here, and own demand that overflows to other regions. Taking
 // the load for the demand would be a feedback loop, because a failover moves the load, which would then move more traffic. So the
-// difference that the current resolutions predict, the correction, is added to the load.
+// difference that the current resolutions predict, the correction, is added to the load. Clients that keep their connections do
+// not follow a resolution, so the correction counts only as far as the loads of the other regions confirm it.
 //
 // A query is an average of the recent past, during which the correction may have changed. It is then only known that the demand
 // lies between the load plus the lowest correction of that time, and the load plus the highest. The estimate moves no further
@@ -24,8 +26,9 @@ type estimate struct {
 }
 
 type correction struct {
-	at   time.Time
-	rate float64
+	at time.Time
+	// rate is the predicted correction, and unmoved takes back the part of it that has not happened.
+	rate, unmoved float64
 }
 
 // scrapeLag allows for the scrape interval, and for clients that follow a change of weights late.
@@ -33,29 +36,34 @@ const scrapeLag = 30 * time.Second
 
 var rangePattern = regexp.MustCompile(`\[\s*(\d{1,4})([smh])`)
 
-// lagOf returns the longest range in a query, plus [scrapeLag]. A recording rule hides its range, and is assumed to have a minute.
-func lagOf(query string) time.Duration {
+// windowOf returns the longest range in a query. A recording rule hides its range, and is assumed to have a minute.
+func windowOf(query string) (longest time.Duration) {
 	units := map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": time.Hour}
-	longest := time.Minute
 	for _, match := range rangePattern.FindAllStringSubmatch(query, -1) {
 		count, _ := strconv.Atoi(match[1]) // at most four digits
 		longest = max(longest, time.Duration(count)*units[match[2]])
 	}
-	return min(longest, time.Hour) + scrapeLag
+	return min(cmp.Or(longest, time.Minute), time.Hour)
 }
 
-// correct notes the current correction, in requests per second.
-func (e *estimate) correct(now time.Time, rate float64) {
+// lagOf returns how long a change may take to show fully in the result of a query.
+func lagOf(query string) time.Duration { return max(windowOf(query), time.Minute) + scrapeLag }
+
+// correct notes the predicted correction, and by how much the load of the other regions exceeds their prediction. Both are in
+// requests per second.
+func (e *estimate) correct(now time.Time, rate, surplusElsewhere float64) {
+	confirmed := min(max(rate+surplusElsewhere, min(rate, 0)), max(rate, 0))
 	e.corrections = slices.DeleteFunc(e.corrections, func(c correction) bool { return now.Sub(c.at) > e.lag })
-	e.corrections = append(e.corrections, correction{now, rate})
+	e.corrections = append(e.corrections, correction{now, rate, confirmed - rate})
 }
 
-// observe takes the result of the query. There must be a correction.
+// observe takes the result of the query. There must be a correction. Its two parts have bounds of their own, because the
+// regions' queries run at different times.
 func (e *estimate) observe(load float64) {
-	lowest, highest := e.corrections[0].rate, e.corrections[0].rate
+	lowest, highest := e.corrections[0], e.corrections[0]
 	for _, c := range e.corrections {
-		lowest = min(lowest, c.rate)
-		highest = max(highest, c.rate)
+		lowest = correction{rate: min(lowest.rate, c.rate), unmoved: min(lowest.unmoved, c.unmoved)}
+		highest = correction{rate: max(highest.rate, c.rate), unmoved: max(highest.unmoved, c.unmoved)}
 	}
-	e.rate = max(0, min(max(e.rate, load+lowest), load+highest))
+	e.rate = max(0, min(max(e.rate, load+lowest.rate+lowest.unmoved), load+highest.rate+highest.unmoved))
 }

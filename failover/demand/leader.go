@@ -74,6 +74,7 @@ func (x *Service) publish(ctx context.Context) {
 		queries.addTo(measured, noted)
 		x.mu.Lock()
 		x.publication = next
+		x.queries = queries
 		next.step(measured)
 		next.annotate(noted)
 		x.mu.Unlock()
@@ -101,6 +102,7 @@ func (x *Service) withdraw() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.publication = nil
+	x.queries = nil
 }
 
 // measureRegion adds up the rates of the replicas that answer. The clients of any other move to them within seconds,

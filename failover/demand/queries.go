@@ -10,10 +10,13 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/telemetry/arrivals"
 )
 
 const (
@@ -35,6 +38,9 @@ type query struct {
 	spec catalog.LoadQuery
 	estimate
 	asked, answered time.Time
+	// load is the last result, and loadAt when this leader asked for it.
+	load   float64
+	loadAt time.Time
 	// problem is the error of the last attempt.
 	problem string
 }
@@ -59,9 +65,10 @@ func (q *queries) run(ctx context.Context) {
 	for {
 		var asking errgroup.Group
 		asking.SetLimit(parallelQueries)
+		served := sync.OnceValue(func() arrivals.View { return q.Served(ctx) })
 		for name, one := range q.due() {
 			asking.Go(func() error {
-				q.ask(ctx, name, one)
+				q.ask(ctx, name, one, served())
 				return nil
 			})
 		}
@@ -123,31 +130,33 @@ func servingRegions(s *catalog.Service) (regions []string) {
 	return regions
 }
 
-func (q *queries) ask(ctx context.Context, name catalog.ServiceName, one *query) {
+func (q *queries) ask(ctx context.Context, name catalog.ServiceName, one *query, served arrivals.View) {
 	load, err := q.Query(ctx, one.spec.Prometheus, strings.ReplaceAll(one.spec.Query, "$region", q.Region))
 	if err == nil && !(load >= 0 && load <= maxRate) {
 		err = fmt.Errorf("expected 0 to %d requests per second, found %g", maxRate, load)
 	}
-	correction, servesOwnClients := q.predict(q.Catalog.Service(name))
+	correction, surplusElsewhere, servesOwnClients := q.predict(q.Catalog.Service(name), served)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	one.correct(time.Now(), correction)
+	one.correct(time.Now(), correction, surplusElsewhere)
 	if err != nil {
 		one.problem = printable(err.Error())
 		return
 	}
 	one.answered = time.Now()
 	one.problem = ""
+	one.load = load
+	one.loadAt = one.asked
 	if servesOwnClients { // otherwise the load says nothing about them, and the regions that serve them follow its changes
 		one.observe(load)
 	}
 }
 
-// predict returns by how much the region's queried demand exceeds the load that all known demand puts on its endpoints, and
-// whether those get any traffic of the region's own clients.
-func (q *queries) predict(s *catalog.Service) (correction float64, servesOwnClients bool) {
+// predict returns by how much the region's queried demand exceeds the load that all known demand puts on its endpoints, by
+// how much the measured load of the other regions exceeds theirs, and whether the region serves any of its own clients.
+func (q *queries) predict(s *catalog.Service, served arrivals.View) (correction, surplusElsewhere float64, servesOwnClients bool) {
 	if s == nil {
-		return 0, false
+		return 0, 0, false
 	}
 	in := locality.Input{Service: s, Conditions: q.Catalog.Conditions(), Client: catalog.Locality{Region: q.Region}}
 	for _, d := range s.Demand {
@@ -155,19 +164,45 @@ func (q *queries) predict(s *catalog.Service) (correction float64, servesOwnClie
 			correction += float64(d.RequestsPerSecond)
 		}
 	}
+	predicted := map[string]float64{}
 	for _, l := range locality.Loads(in) {
-		if l.Region == q.Region {
-			correction -= l.Requests
+		predicted[l.Region] += l.Requests
+	}
+	correction -= predicted[q.Region]
+	for _, region := range servingRegions(s) {
+		if load := served.Load(s.Name, region); load != nil && region != q.Region {
+			surplusElsewhere += load.RequestsPerSecond - predicted[region]/headroom
 		}
 	}
 	for _, priority := range locality.Resolve(in).Priorities {
 		for _, l := range priority.Localities {
 			if l.Weight > 0 && l.Locality.Region == q.Region {
-				return correction, true
+				return correction, surplusElsewhere, true
 			}
 		}
 	}
-	return correction, false
+	return correction, surplusElsewhere, false
+}
+
+// loads returns the last results. q may be nil.
+func (q *queries) loads() (loads []*arrivalspb.Load) {
+	if q == nil {
+		return nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for name, one := range q.byService {
+		if !one.loadAt.IsZero() {
+			loads = append(loads, &arrivalspb.Load{
+				Service:           name.String(),
+				Region:            q.Region,
+				RequestsPerSecond: one.load,
+				Age:               durationpb.New(time.Since(one.loadAt)),
+				Window:            durationpb.New(windowOf(one.spec.Query)),
+			})
+		}
+	}
+	return loads
 }
 
 // addTo adds the estimates to what the leader publishes. A query that has not been asked yet has no entry.

@@ -2,6 +2,7 @@ package demand
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"math"
 	"strings"
@@ -21,7 +22,7 @@ func TestEstimateIgnoresAFailover(t *testing.T) {
 		if second >= 60 {
 			inflow = 80
 		}
-		e.correct(start.Add(time.Duration(second)*time.Second), -inflow)
+		e.correct(start.Add(time.Duration(second)*time.Second), -inflow, 0)
 		e.observe(100 + inflow*min(1, (second-60)/60))
 		if e.rate != 100 {
 			t.Fatalf("after %g s the estimate is %g", second, e.rate)
@@ -136,4 +137,55 @@ func TestLookupsRevealUnreportedDemand(t *testing.T) {
 		e0.expectGap(lookupsFor-time.Minute, gap)
 		e0.expectGap(2*time.Minute, "")
 	})
+}
+
+// The clients of west send 300 requests a second, and those of east 200. Then some or all of west is evacuated.
+func TestDemandIsTheSameWhetherOrNotClientsFollow(t *testing.T) {
+	for name, test := range map[string]struct{ evacuated, moved float64 }{
+		"all follow":                   {1, 1},
+		"all keep their connections":   {1, 0},
+		"half keep their connections":  {1, 0.5},
+		"a partial evacuation":         {0.5, 0.5},
+		"nobody follows a partial one": {0.5, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const policy = `{"capacity": {"requestsPerEndpoint": 1000, "load": {"prometheus": "main", "query": "$region"}}}`
+				n := newNetwork(t, policy, threeReplicas...)
+				w0, e0 := n.replicas[0], n.replicas[2]
+				start := time.Now().Add(3 * time.Minute)
+				var surge atomic.Int64
+				for _, r := range n.replicas {
+					r.Query = func(_ context.Context, _, region string) (float64, error) {
+						moved := 300 * test.moved * min(1, max(0, time.Since(start).Minutes())) // the query averages a minute
+						return map[string]float64{"west": 300 - moved, "east": 200 + moved + float64(surge.Load())}[region], nil
+					}
+				}
+				w0.start(w0.lead)
+				e0.start(e0.lead)
+				both := map[string]float64{"west": 300, "east": 200}
+				e0.expect(time.Until(start), both)
+				n.evacuateWest(test.evacuated)
+				for range 60 {
+					e0.expect(10*time.Second, both)
+				}
+				surge.Store(100)
+				e0.expect(3*time.Minute, map[string]float64{"west": 300, "east": 300})
+			})
+		})
+	}
+}
+
+func (n *network) evacuateWest(share float64) {
+	e := catalog.ScopedEvacuation{
+		Scope: catalog.Scope{Region: "west"}, Target: uint32(share * 1e6), Shape: catalog.Shape{Hold: catalog.Duration(time.Hour)}, Started: time.Now(),
+	}
+	spec, _ := json.Marshal(e)
+	o := &catalog.Object{ObjectKey: e.Scope.Key(catalog.KindScopedEvacuation), Version: catalog.ObjectVersion{Generation: 1, Region: "west"}, Spec: spec}
+	for _, r := range n.replicas {
+		snapshot := r.snapshots["west"]
+		snapshot.Version.Seq++
+		snapshot.Records = append(snapshot.Records, catalog.Record{Object: o})
+		r.Catalog.Reset(snapshot, time.Now())
+	}
 }

@@ -15,9 +15,11 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/demandpb"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/exchange"
+	"github.com/federator/federator/telemetry/arrivals"
 )
 
 const (
@@ -41,6 +43,8 @@ type Config struct {
 	LookedUp func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string
 	// Query returns the single value of a query on a named Prometheus server.
 	Query func(ctx context.Context, server, query string) (float64, error)
+	// Served returns the results of the queries of all regions.
+	Served func(context.Context) arrivals.View
 }
 
 // Service measures the demand of a replica's clients, and copies that of all regions into its catalog.
@@ -56,6 +60,7 @@ type Service struct {
 
 	mu          sync.Mutex
 	publication *publication // nil unless this replica leads its region
+	queries     *queries     // likewise
 }
 
 // NewService returns a service, which does nothing until its [Service.Feature] runs.
@@ -70,6 +75,14 @@ func (x *Service) Feature() feature.Feature {
 		Lead:     x.lead,
 		Register: func(s grpc.ServiceRegistrar) { demandpb.RegisterDemandServer(s, x) },
 	}
+}
+
+// Loads returns the last results of the load queries, if this replica leads its region.
+func (x *Service) Loads() []*arrivalspb.Load {
+	x.mu.Lock()
+	queries := x.queries
+	x.mu.Unlock()
+	return queries.loads()
 }
 
 // Load counts the requests of one load report to one destination.

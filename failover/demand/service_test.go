@@ -18,8 +18,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/demandpb"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/telemetry/arrivals"
 )
 
 // network connects exchanges in memory.
@@ -36,13 +38,15 @@ type replica struct {
 	self catalog.Replica
 	net  *network
 	down atomic.Bool
+	// snapshots are what its catalog began with, by region.
+	snapshots map[string]catalog.Snapshot
 }
 
 func newNetwork(t *testing.T, policy string, replicas ...catalog.Replica) *network {
 	n := &network{t: t}
 	t.Cleanup(n.running.Wait)
 	for _, self := range replicas {
-		r := &replica{self: self, net: n}
+		r := &replica{self: self, net: n, snapshots: map[string]catalog.Snapshot{}}
 		c := catalog.New(self.Region, "west")
 		for _, region := range []string{"west", "east"} {
 			set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: region + "-1", Service: checkout}, Endpoints: []catalog.Endpoint{{ID: "1", Zone: "a", Health: catalog.Healthy}}}
@@ -50,15 +54,24 @@ func newNetwork(t *testing.T, policy string, replicas ...catalog.Replica) *netwo
 				ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: checkout.String()},
 				Version:   catalog.ObjectVersion{Generation: 1, Region: "west"}, Spec: []byte(policy),
 			}
-			c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Set: set}, {Object: object}}}, time.Now())
+			r.snapshots[region] = catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: []catalog.Record{{Set: set}, {Object: object}}}
+			c.Reset(r.snapshots[region], time.Now())
 		}
-		r.Service = NewService(Config{Region: self.Region, Catalog: c, Members: r, Dial: n.dial, LookedUp: noLookups})
+		r.Service = NewService(Config{Region: self.Region, Catalog: c, Members: r, Dial: n.dial, LookedUp: noLookups, Served: n.served})
 		n.replicas = append(n.replicas, r)
 	}
 	for _, r := range n.replicas {
 		n.running.Go(func() { _ = r.run(t.Context()) })
 	}
 	return n
+}
+
+func (n *network) served(context.Context) arrivals.View {
+	list := &arrivalspb.ArrivalList{}
+	for _, r := range n.replicas {
+		list.Loads = append(list.Loads, r.Loads()...)
+	}
+	return arrivals.NewView(list)
 }
 
 func noLookups(context.Context, time.Time) map[catalog.ServiceName][]string { return nil }

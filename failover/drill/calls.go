@@ -133,9 +133,13 @@ func (r *Report) callLists() []callList {
 	worse := callList{Title: "Calls that got worse"}
 	stranded := callList{Title: "Calls that would fail in a real loss"}
 	unmoved := callList{Title: "Traffic that the drill did not test"}
+	stayed := callList{Title: "Clients that did not follow in time"}
 	for _, region := range r.Regions {
 		if region.Calls == nil {
 			continue
+		}
+		for _, text := range printable(slices.Concat(region.departure().Stayed, region.departure().Late)) {
+			stayed.Rows = append(stayed.Rows, callRow{region.Region, text})
 		}
 		for _, f := range region.Calls.Worse {
 			worse.Rows = append(worse.Rows, callRow{region.Region, stripControls(f.String())})
@@ -143,9 +147,9 @@ func (r *Report) callLists() []callList {
 		for _, s := range region.Calls.Stranded {
 			stranded.Rows = append(stranded.Rows, callRow{region.Region, stripControls(s.String())})
 		}
-		for _, text := range region.Calls.Unmoved {
+		for _, text := range slices.Concat(region.Calls.Unmoved, region.departure().Unknown) {
 			unmoved.Rows = append(unmoved.Rows, callRow{region.Region, stripControls(text)})
 		}
 	}
-	return slices.DeleteFunc([]callList{worse, stranded, unmoved}, func(l callList) bool { return len(l.Rows) == 0 })
+	return slices.DeleteFunc([]callList{worse, stayed, stranded, unmoved}, func(l callList) bool { return len(l.Rows) == 0 })
 }

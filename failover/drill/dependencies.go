@@ -91,6 +91,6 @@ func (w *World) graphAssumptions() []string {
 	if len(w.Graph.Edges) == 0 {
 		return w.Graph.Unknown // notes on what the call graph lacks
 	}
-	text := fmt.Sprintf("a service depends on what xDS clients have reported it to call in the last %s", brief.Span(callgraph.Window))
+	text := fmt.Sprintf("a service depends on what xDS clients and machines have reported it to call in the last %s", brief.Span(callgraph.Window))
 	return append([]string{text}, w.Graph.Unknown...)
 }

@@ -23,7 +23,7 @@ func (r *Report) HTML(w io.Writer) error {
 	return reportpage.Page{
 		Kind:         "drill",
 		Title:        strings.ToUpper(action[:1]) + action[1:],
-		Verdict:      string(r.Verdict),
+		Verdict:      r.Verdict.Text(),
 		VerdictClass: string(r.Verdict),
 		Why:          r.Why,
 		Tiles:        r.tiles(),
@@ -128,7 +128,7 @@ func (r *Report) regionTable() g.Node {
 			reportpage.RowHeader(region.Region), cell("", region.Vote), cell("n", cmp.Or(r.shiftedAfter(&region), "–")),
 			cell("n", region.Tally.Lookups), cell("n", region.Tally.Failed), cell("n", region.Tally.Late),
 			cell("n", formatLatency(region.P50)), cell("n", formatLatency(region.P99)),
-			reportpage.Pill(string(region.Verdict), string(region.Verdict)), cell("why", why),
+			reportpage.Pill(string(region.Verdict), region.Verdict.Text()), cell("why", why),
 		)
 	})
 	columns := []string{"Region", "Vote", "#Shifted after", "#Lookups", "#Failed", "#Late", "#p50", "#p99", "Verdict", "Why"}

@@ -113,7 +113,7 @@ func MakePlan(w World, d catalog.Drill) Plan {
 		p.Assumptions = append(p.Assumptions, w.graphAssumptions()...)
 	}
 	p.limitServiceNames()
-	p.Findings = ev.findings()
+	p.Findings = slices.Concat(limitFindings(w.Standbys), ev.findings())
 	if d.Kind == catalog.DrillEvacuate {
 		moves, findings := ev.outsideTraffic()
 		p.OutsideMoves = moves
@@ -161,7 +161,7 @@ type evaluator struct {
 
 func newEvaluator(w *World, d catalog.Drill) *evaluator {
 	ev := &evaluator{
-		world: w, drill: d, before: w.without(d.ID), during: w.during(d, d.Forced), forced: w.during(d, true),
+		world: w, drill: d, before: w.without(d.ID), during: w.During(d, d.Forced), forced: w.During(d, true),
 		clientRegions: w.Conditions.Regions(), effectByKey: map[string]*effect{}, declaredDemand: Traffic{},
 	}
 	if d.Kind == catalog.DrillIsolate {

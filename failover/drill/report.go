@@ -18,12 +18,30 @@ type Verdict string
 const (
 	Passed Verdict = "passed"
 	Failed Verdict = "failed"
-	// Open means that the drill is still running, or ended before the objective could be measured.
+	// Open means that the drill is still running, and has no verdict yet.
 	Open Verdict = "open"
-	// Unproven means that a region has not reported its answers, that the drill could not move some traffic, or that no
-	// call of some moved clients is known to have succeeded.
+	// Unproven means that no harm was found, but that some evidence is missing.
 	Unproven Verdict = "unproven"
 )
+
+// Text returns the verdict as people read it.
+func (v Verdict) Text() string {
+	if v == Open {
+		return "running"
+	}
+	return string(v)
+}
+
+// OutcomeText says how a drill ended. It avoids the words of verdicts, because a drill that completes may still fail.
+func OutcomeText(o catalog.DrillOutcome) string {
+	switch o {
+	case catalog.OutcomeSucceeded:
+		return "completed"
+	case catalog.OutcomeFailed:
+		return "not started"
+	}
+	return string(o)
+}
 
 // Report is the result of a drill. Each time comes from the clock of the region that recorded it.
 // Durations are strings such as "1m30s".
@@ -127,13 +145,15 @@ func MakeReport(s Story) Report {
 		r.Totals.add(ofRegion.Tally)
 	}
 	r.Verdict, r.Why = s.verdict(&r)
-	switch unmoved := brief.Most(r.unmoved(), 3); {
-	case r.Verdict == Passed && len(unmoved)+len(r.missingProof()) > 0:
-		r.Verdict, r.Why = Unproven, slices.Concat(unmoved, brief.Most(r.missingProof(), 3), r.caveats())
+	unmoved := brief.Most(r.unmoved(), 3)
+	switch missing := slices.Concat(unmoved, brief.Most(r.missingProof(), 3), brief.Most(r.unknownDeparture(), 3)); {
+	case r.Verdict == Passed && len(missing) > 0:
+		r.Verdict = Unproven
+		r.Why = slices.Concat(missing, []string{r.proven(r.Why[0])}, r.caveats())
 	case r.Verdict == Unproven:
 		r.Why = slices.Concat(r.Why, unmoved)
 	case r.Verdict == Passed:
-		r.Why = slices.Concat(r.Why, r.caveats())
+		r.Why = slices.Concat(r.Why, r.describeDeparture(), r.caveats())
 	}
 	return r
 }
@@ -197,10 +217,10 @@ func (r *RegionReport) tally(t times) (lastLateAnswer time.Time) {
 
 // evaluate passes or fails one region. why collects the reasons to fail. Worse calls fail even a region that sent no samples.
 func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Verdict, []string) {
-	why := s.worseCalls(r)
+	why := slices.Concat(s.worseCalls(r), r.stayed())
 	switch {
-	case t.begun.IsZero():
-		return Open, []string{"the drill did not run"}
+	case t.begun.IsZero() && (s.over() || s.Drill.End != nil):
+		return Unproven, []string{"the drill did not run"}
 	case !s.over() && s.Drill.End == nil:
 		return Open, []string{"the drill has not ended yet"}
 	case r.Samples == nil && len(why) == 0 && s.Now.Sub(t.ended) < s.Drill.WatchTime():
@@ -226,11 +246,11 @@ func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Ve
 	case s.Drill.Kind == catalog.DrillFault:
 		return s.evaluateFault(r)
 	case !r.hasClients() && r.hasProof() && (deadlineInHold || !s.hasObjective()): // the other regions prove the drill, or none does
-		return Passed, []string{"it had no clients"}
+		return Passed, []string{"no client asked its replicas"}
 	case !r.hasClients() && !r.hasProof():
 		return Unproven, []string{"there were no lookups during the drill"}
 	case s.hasObjective() && (!deadlineInHold || r.Tally.Lookups+r.Tally.TimedRequests == 0):
-		return Open, []string{"the drill ended before the objective could be measured"}
+		return Unproven, []string{"the drill ended before the objective could be measured"}
 	case s.hasObjective() && r.Tally.Lookups == 0:
 		return Passed, []string{fmt.Sprintf("xDS requests had left %s within %s after the ramp",
 			s.Drill.Scope, time.Duration(s.Drill.Objective))}
@@ -254,8 +274,10 @@ func (s *Story) verdict(r *Report) (Verdict, []string) {
 		regionsByVerdict[region.Verdict] = append(regionsByVerdict[region.Verdict], region)
 	}
 	switch {
+	case r.Begun.IsZero() && r.Outcome == catalog.OutcomeAborted:
+		return Failed, []string{"it was aborted before any traffic moved: " + r.Detail}
 	case r.Begun.IsZero() && r.Outcome != "":
-		return Open, []string{fmt.Sprintf("it did not run: %s", cmp.Or(r.Detail, string(r.Outcome)))}
+		return Unproven, []string{fmt.Sprintf("it did not run: %s", cmp.Or(r.Detail, string(r.Outcome)))}
 	case len(regionsByVerdict[Failed]) > 0:
 		var why []string
 		for _, region := range regionsByVerdict[Failed] {
@@ -265,7 +287,7 @@ func (s *Story) verdict(r *Report) (Verdict, []string) {
 		}
 		return Failed, why
 	case r.Outcome == catalog.OutcomeAborted || r.Outcome == catalog.OutcomeFailed:
-		return Failed, []string{fmt.Sprintf("it was %s: %s", r.Outcome, r.Detail)}
+		return Failed, []string{fmt.Sprintf("it was %s: %s", OutcomeText(r.Outcome), r.Detail)}
 	case len(regionsByVerdict[Open]) > 0:
 		return Open, []string{regionsByVerdict[Open][0].Why[0]}
 	case len(regionsByVerdict[Unproven]) > 0:
@@ -279,7 +301,7 @@ func (s *Story) verdict(r *Report) (Verdict, []string) {
 	}
 	withClients := slices.DeleteFunc(slices.Clone(r.Regions), func(g RegionReport) bool { return !g.hasClients() })
 	if len(withClients) == 0 {
-		return Passed, []string{"the calls succeeded, and no client looked a service up"}
+		return Passed, []string{"no answer pointed to the scope, because no client looked a service up"}
 	}
 	return Passed, []string{withClients[0].Why[0] + ", in " + brief.Count(len(withClients), "region")}
 }

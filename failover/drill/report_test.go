@@ -240,8 +240,8 @@ func TestReportVerdict(t *testing.T) {
 			change: func(s *Story) {
 				s.Drill.Outcome, s.Drill.Ended = catalog.OutcomeStopped, s.Drill.Begun.Add(12*time.Second)
 			},
-			want: Open,
-			why:  "the drill ended before the objective could be measured",
+			want: Unproven,
+			why:  "asia-east: the drill ended before the objective could be measured",
 		},
 		{
 			name: "a stop after the objective",
@@ -278,7 +278,7 @@ func TestReportVerdict(t *testing.T) {
 				s.Drill.Outcome = catalog.OutcomeRefused
 				s.Drill.Detail = "us-west: gate till is closed"
 			},
-			want: Open,
+			want: Unproven,
 			why:  "it did not run: us-west: gate till is closed",
 		},
 		{

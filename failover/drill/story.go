@@ -160,7 +160,7 @@ func (s *Story) events() []Event {
 		}
 	}
 	if !d.Ended.IsZero() {
-		what := "ended, " + string(d.Outcome)
+		what := "ended, " + OutcomeText(d.Outcome)
 		if d.Detail != "" {
 			what += ": " + d.Detail
 		}

@@ -25,7 +25,7 @@ func (r *Report) Text(to io.Writer) error {
 		}
 		fmt.Fprintf(w, format+"\n", args...)
 	}
-	line("%s: %s", strings.ToUpper(string(r.Verdict)), strings.Join(r.Why, "; "))
+	line("%s: %s", strings.ToUpper(r.Verdict.Text()), strings.Join(r.Why, "; "))
 	line("")
 	line("drill\t%s, %s", r.ID, r.describeAction())
 	line("by\t%s", r.describeActor())
@@ -49,7 +49,7 @@ func (r *Report) Text(to io.Writer) error {
 	line("")
 	_ = w.Flush() // the final Flush returns any write error
 	for _, list := range r.callLists() {
-		line("%s, by the region of the caller:", list.Title)
+		line("%s, by the region that saw them:", list.Title)
 		for _, row := range list.Rows {
 			line("  %s\t%s", row.Region, row.What)
 		}
@@ -60,7 +60,7 @@ func (r *Report) Text(to io.Writer) error {
 	for i := range r.Regions {
 		g := &r.Regions[i]
 		line("%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%s", g.Region, g.Vote, cmp.Or(r.shiftedAfter(g), "-"), g.Tally.Lookups, g.Tally.Failed,
-			g.Tally.Scope, g.Tally.Late, formatLatency(g.P50), formatLatency(g.P99), g.Verdict, strings.Join(append(reasonOf(g), g.Why...), "; "))
+			g.Tally.Scope, g.Tally.Late, formatLatency(g.P50), formatLatency(g.P99), g.Verdict.Text(), strings.Join(append(reasonOf(g), g.Why...), "; "))
 	}
 	line("")
 	_ = w.Flush()
@@ -135,7 +135,7 @@ func (r *Report) describeTimes() string {
 }
 
 func (r *Report) outcome() string {
-	out := cmp.Or(string(r.Outcome), string(r.State))
+	out := cmp.Or(OutcomeText(r.Outcome), string(r.State))
 	if r.Detail != "" {
 		out += ": " + r.Detail
 	}

@@ -17,6 +17,9 @@ const (
 	shortHold    = "short-hold"    // the DNS provider needs longer than the hold
 )
 
+// StandbyFails is the code of the finding that a test request fails where the traffic would go.
+const StandbyFails = "standby-fails"
+
 // keptNames warns of the calls that the drill cannot move, although a real loss would.
 func (ev *evaluator) keptNames() (out []Finding) {
 	for _, s := range ev.world.Services {

@@ -26,6 +26,8 @@ type World struct {
 	Graph callgraph.Graph
 	// Polls are those of DNS providers in the region of the scope. A plan says from them whether outside traffic would move.
 	Polls outside.Polls
+	// Standbys has the findings of the test requests that were sent for a plan.
+	Standbys []Finding
 }
 
 // without returns the conditions without the effect of the drill with this ID.
@@ -38,8 +40,8 @@ func (w *World) without(id string) *catalog.Conditions {
 	return &c
 }
 
-// during returns the conditions in the drill's hold phase, when its scope gets no traffic.
-func (w *World) during(d catalog.Drill, forced bool) *catalog.Conditions {
+// During returns the conditions in the drill's hold phase, when its scope gets no traffic.
+func (w *World) During(d catalog.Drill, forced bool) *catalog.Conditions {
 	c := *w.without(d.ID)
 	begun := d.Begun
 	if begun.IsZero() {

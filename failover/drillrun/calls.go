@@ -105,10 +105,16 @@ func (r *Runner) judgeCalls(ctx context.Context, w *callWatch, v *catalog.DrillV
 	}
 	r.watchUnmoved(ctx, w)
 	w.unmoved.addTo(&result, &v.Drill)
+	r.watchDeparture(ctx, w)
+	result.Departure = w.departure.result(v.Scope, r.callerNamer(), time.Now())
+	if stored != nil && stored.Departure.HasStayed() { // a previous leader may have seen more
+		result.Departure = stored.Departure
+	}
 	// What was not moved is stored at once, so that no report can pass before the last calls are judged.
 	isNews := stored == nil && len(result.Unmoved) > 0 || stored != nil && !slices.Equal(stored.Unmoved, result.Unmoved)
 	hasFirstFinding := len(result.Worse) > 0 && (stored == nil || len(stored.Worse) == 0)
-	if result.Complete || hasFirstFinding || isNews {
+	hasFirstStayed := result.Departure.HasStayed() && (stored == nil || !stored.Departure.HasStayed())
+	if result.Complete || hasFirstFinding || hasFirstStayed || isNews {
 		return r.Propose(ctx, &state.PutObject{ObjectKey: calljudge.Key(v.ID, region), Spec: result.Encode()})
 	}
 	return nil

@@ -48,7 +48,11 @@ type callWatch struct {
 	proof      *proofWatch
 	stranded   map[strandedKey]uint64
 	silence    silence
+	hangs      hangWatch
 	unmoved    *unmovedWatch
+	departure  *departureWatch
+	// clientsAsked is when the departure last learned which clients report.
+	clientsAsked time.Time
 }
 
 // testSender sends the test requests of a region.
@@ -103,6 +107,7 @@ func newCallWatch(
 	}
 	w.proof.noteCalls(before, false)
 	w.judge = calljudge.New(v.Calls, before, w.allowance)
+	w.watchHangs(before)
 	if v.Kind == catalog.DrillEvacuate {
 		w.watchSilence(before)
 	}
@@ -212,6 +217,7 @@ func (w *callWatch) judgeStep(step loadreport.Query, now time.Time) {
 	if !w.finished {
 		w.proof.noteCalls(samples, w.isHeld(step.Since, step.Until))
 		w.noteSilence(reported, step.Until, now)
+		w.noteHangs(reported, step)
 		w.noteStranded(step, golden)
 	}
 }
@@ -231,7 +237,7 @@ func (w *callWatch) finish() {
 	w.finished = true
 	w.watchUntil = w.ended.Add(w.drill.WatchTime())
 	calls, _ := w.judge.Seen()
-	hasFailed := len(w.judge.Findings()) > 0 || w.silence.missing > 0 || w.drill.Outcome == catalog.OutcomeAborted
+	hasFailed := len(w.judge.Findings())+len(w.hangs.findings) > 0 || w.silence.missing > 0 || w.drill.Outcome == catalog.OutcomeAborted
 	w.complete = w.proof == nil || calls == 0 || hasFailed
 }
 
@@ -317,7 +323,7 @@ func (w *callWatch) gatewayProblem(caller string, external catalog.ServiceName, 
 // result returns what is known so far. nameOf replaces the SPIFFE IDs of callers.
 func (w *callWatch) result(nameOf func(spiffeID string) string) calljudge.Result {
 	r := calljudge.Result{Complete: w.complete, Partial: w.partial, Baseline: catalog.Duration(w.baseline)}
-	r.Worse = append(w.silenceFindings(), w.judge.Findings()...)
+	r.Worse = slices.Concat(w.silenceFindings(), w.hangs.list(), w.judge.Findings())
 	r.Calls, r.Services = w.judge.Seen()
 	r.TestRequests = w.judge.TestRequests()
 	r.Proof = w.proof.result(&w.drill)

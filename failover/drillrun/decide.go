@@ -39,6 +39,8 @@ type world struct {
 	// forbid a drill now.
 	failing func(id string) string
 	blocked func(schedule string) bool
+	// standbys has the tests of the drills that this leader has seen pending.
+	standbys map[string]standbyResult
 }
 
 // action is a command that the leader should propose, with its log message.
@@ -102,6 +104,8 @@ func (w *world) count(v *catalog.DrillView) *action {
 	majority := len(w.Members)/2 + 1
 	late := w.now.Sub(v.Created) > catalog.VoteWindow || w.now.Sub(w.seen[v.ID]) > catalog.VoteWindow
 	switch {
+	case granted >= majority && !late && w.awaitsStandby(v):
+		return nil
 	case granted >= majority && !late:
 		return &action{says: "a drill begins", cmd: &state.AdvanceDrill{ID: v.ID, State: catalog.DrillRunning, Begun: w.now}}
 	case len(w.Members)-len(refused) >= majority && !late:
@@ -118,7 +122,7 @@ func (w *world) count(v *catalog.DrillView) *action {
 // votes late, so that it cannot grant an overlapping drill.
 func (w *world) vote(v *catalog.DrillView) *action {
 	missed := v.State == catalog.DrillPending && w.now.Sub(w.seen[v.ID]) > catalog.VoteWindow
-	if v.Region == w.region || v.State == catalog.DrillEnded || v.Ballot(w.region) != nil || missed {
+	if v.Region == w.region || v.State == catalog.DrillEnded || v.Ballot(w.region) != nil || missed || w.awaitsStandby(v) {
 		return nil
 	}
 	mayWait := v.State == catalog.DrillPending && w.now.Sub(v.Created) < refuseAfter && w.now.Sub(w.seen[v.ID]) < refuseAfter
@@ -131,6 +135,12 @@ func (w *world) vote(v *catalog.DrillView) *action {
 		return nil
 	}
 	return &action{says: "this region refuses a drill", cmd: ballot}
+}
+
+// awaitsStandby reports whether a standby has yet to pass its test. If it fails, [world.guard] aborts the drill.
+func (w *world) awaitsStandby(v *catalog.DrillView) bool {
+	result, isTested := w.standbys[v.ID]
+	return isTested && (!result.done || result.failure != "")
 }
 
 // refusalReason returns why this region refuses a drill, or "". hasRival is true if the region has granted an overlapping drill
@@ -181,6 +191,9 @@ func (w *world) guard(v *catalog.DrillView) *action {
 		if v.Region == w.region && w.blocked(v.Schedule) {
 			return w.abort(v, catalog.OutcomeInterrupted, "schedule "+v.Schedule+" blocks practice from now on")
 		}
+	}
+	if why := w.standbys[v.ID].failure; why != "" {
+		return w.abort(v, catalog.OutcomeAborted, why)
 	}
 	if v.State != catalog.DrillRunning {
 		return nil

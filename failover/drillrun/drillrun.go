@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/membership"
 	"github.com/federator/federator/peering/port"
+	"github.com/federator/federator/telemetry/arrivals"
 	"github.com/federator/federator/telemetry/callgraph"
 )
 
@@ -87,6 +88,10 @@ type Runner struct {
 	// Both are required with Calls.
 	Tests    *testrequests.Sender
 	LookedUp func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string
+	// Arrivals has the traffic that really reaches endpoints, and LookedUpAnywhere the services that were looked up in any region
+	// in the last hour. Both are required with Calls.
+	Arrivals         *arrivals.Service
+	LookedUpAnywhere func(context.Context) map[catalog.ServiceName][]string
 	// Polls returns those of the DNS providers in a region. It may be nil.
 	Polls func(ctx context.Context, region string) outside.Polls
 
@@ -110,9 +115,10 @@ func (r *Runner) Feature(guard func(func(context.Context) error) func(context.Co
 
 // leader does a leader's part in the drills of the federation.
 type leader struct {
-	r      *Runner
-	seen   map[string]time.Time // since when each drill is known
-	alarms *alarms.Poller
+	r        *Runner
+	seen     map[string]time.Time // since when each drill is known
+	alarms   *alarms.Poller
+	standbys standbyTests
 }
 
 // Lead runs the leader's part until ctx ends. It acts on every change, and also every guardEvery, because
@@ -120,6 +126,7 @@ type leader struct {
 func (r *Runner) Lead(ctx context.Context) {
 	c := &leader{r: r, seen: map[string]time.Time{}, alarms: alarms.NewPoller(r.Log, "drill", r.AlarmCredentials)}
 	defer c.alarms.Close()
+	defer c.standbys.running.Wait()
 	if r.Tests != nil {
 		var sending sync.WaitGroup
 		defer sending.Wait()
@@ -144,6 +151,7 @@ func (c *leader) step(ctx context.Context) {
 	c.note(w)
 	c.alarms.Watch(ctx, w.alarming())
 	w.failing = c.alarms.Failed
+	w.standbys = c.standbys.follow(ctx, c.r, w.drills)
 	for _, a := range w.decide() {
 		c.act(ctx, a)
 	}

@@ -137,7 +137,7 @@ func policiesByGate(c *catalog.Conditions) map[string][]string {
 func scheduledDrill(name string, sc catalog.Schedule) catalog.Drill {
 	return catalog.Drill{
 		ID: name, Kind: sc.Kind, Scope: sc.Scope, Shape: sc.Shape, Objective: sc.Objective, Calls: sc.Calls, Alarms: sc.Alarms,
-		Region: sc.Region, Schedule: name, State: catalog.DrillPending,
+		Region: sc.Region, Schedule: name, CloseConnections: sc.CloseConnections, State: catalog.DrillPending,
 	}
 }
 

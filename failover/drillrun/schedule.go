@@ -78,7 +78,7 @@ func (w *world) scheduled(all map[string]catalog.Schedule) []*state.StartDrill {
 		}
 		d := catalog.Drill{
 			ID: name + "-" + at.Format(scheduleTime), Kind: s.Kind, Scope: s.Scope, Shape: s.Shape, Objective: s.Objective, Alarms: s.Alarms,
-			Calls: s.Calls, Region: w.region, Schedule: name, Reason: "schedule " + name,
+			Calls: s.Calls, CloseConnections: s.CloseConnections, Region: w.region, Schedule: name, Reason: "schedule " + name,
 		}
 		why := w.findings(d, nil)
 		switch {

@@ -43,6 +43,8 @@ type Service struct {
 	CallGraph func(context.Context) callgraph.Graph
 	// Polls returns those of the DNS providers in a region, for plans. It may be nil.
 	Polls func(ctx context.Context, region string) outside.Polls
+	// TestStandbys is [Runner.TestStandbys], for plans. It may be nil.
+	TestStandbys func(context.Context, catalog.Drill) []drill.Finding
 }
 
 // facts returns what the descriptions of drills need.
@@ -81,7 +83,11 @@ func (s *Service) PlanDrill(ctx context.Context, r *pb.PlanDrillRequest) (*pb.Pl
 	if err != nil {
 		return nil, err
 	}
-	plan := drill.MakePlan(s.PlanWorld(ctx, d.Scope.Region), d)
+	world := s.PlanWorld(ctx, d.Scope.Region)
+	if s.TestStandbys != nil {
+		world.Standbys = s.TestStandbys(ctx, d)
+	}
+	plan := drill.MakePlan(world, d)
 	b, err := json.Marshal(plan)
 	if err != nil {
 		return nil, apierror.Refused(err)
@@ -134,7 +140,7 @@ func (s *Service) drillOf(ctx context.Context, spec []byte) (catalog.Drill, erro
 	}
 	// The caller may set only these fields.
 	d = catalog.Drill{ID: d.ID, Kind: d.Kind, Scope: d.Scope, Shape: d.Shape, Fault: d.Fault, Objective: d.Objective, Forced: d.Forced,
-		Calls: d.Calls, WatchAfter: d.WatchAfter, Alarms: d.Alarms, Reason: d.Reason}
+		Calls: d.Calls, WatchAfter: d.WatchAfter, CloseConnections: d.CloseConnections, Alarms: d.Alarms, Reason: d.Reason}
 	s.coordinate(ctx, &d)
 	if d.ID == "" {
 		id, err := s.newDrillID(d.Scope.Region)
@@ -211,7 +217,7 @@ func (s *Service) ListDrills(_ context.Context, r *pb.ListDrillsRequest) (*pb.Li
 	newest := slices.Clone(s.Catalog.Drills())
 	slices.Reverse(newest)
 	part, next, err := objectapi.Page(r.GetPage(), newest, func(d catalog.DrillView) string { return d.ID },
-		func(d catalog.DrillView) *pb.DrillInfo { return drillInfo(facts, &d) })
+		func(d catalog.DrillView) *pb.DrillInfo { return s.withVerdict(facts, d) })
 	return &pb.ListDrillsResponse{Drills: part, NextPage: next}, err
 }
 
@@ -289,7 +295,7 @@ func (s *Service) liveDrill(id string) (catalog.DrillView, error) {
 	}
 	d, err := s.anyDrill(id)
 	if err == nil && isOver(&d) {
-		return d, apierror.Unmet("ENDED", "drill %s has already ended: %s", id, outcomeOf(&d))
+		return d, apierror.Unmet("ENDED", "drill %s has already ended: %s", id, drill.OutcomeText(outcomeOf(&d)))
 	}
 	return d, err
 }
@@ -299,7 +305,15 @@ func (s *Service) drillInfo(id string) (*pb.DrillInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return drillInfo(s.facts(s.Catalog.Services()), &d), nil
+	return s.withVerdict(s.facts(s.Catalog.Services()), d), nil
+}
+
+func (s *Service) withVerdict(facts *feature.Facts, d catalog.DrillView) *pb.DrillInfo {
+	info := drillInfo(facts, &d)
+	if isOver(&d) {
+		info.Verdict = string(drill.MakeReport(s.story(d)).Verdict)
+	}
+	return info
 }
 
 // BriefDrills returns up to limit drills, the newest first. The caller passes all services.

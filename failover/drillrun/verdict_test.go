@@ -73,6 +73,8 @@ type rehearsal struct {
 	bad          answer
 	share        float64
 	since, until time.Duration
+	// waits is what the caller has in progress at the standby, in each second of the hold.
+	waits signals.Saturation
 
 	random *rand.Rand
 	began  time.Time
@@ -163,6 +165,11 @@ func (r *rehearsal) run() drill.Report {
 			r.report(load)
 		}
 		elapsed := time.Since(r.began)
+		if elapsed > 0 && elapsed < r.hold {
+			row := signals.SaturationRow{Kind: signals.Federated, Service: checkout.Name, Version: checkout.Name, Saturation: r.waits}
+			row.Locality.Region = "eu-central"
+			load.ReceiveSaturation(workload("front"), "us-west", false, []signals.SaturationRow{row})
+		}
 		if elapsed == 0 {
 			w = newCallWatch(load.Store, r, world("us-west"), &v, nil, r.began)
 		}

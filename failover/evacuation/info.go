@@ -36,6 +36,7 @@ func describeRegion(facts *feature.Facts, e catalog.Evacuation, o *catalog.Objec
 	info := describe(facts, catalog.Scope{Region: e.Region}, "", e.Started, time.Duration(e.Duration))
 	info.Reason = e.Reason
 	info.Forced = e.Forced
+	info.CloseConnections = e.CloseConnections
 	info.Meta = objectapi.MetaOf(o)
 	info.NotFollowedBy = unreachableRegions(facts)
 	return info
@@ -45,6 +46,7 @@ func describeScoped(facts *feature.Facts, e *catalog.ActiveEvacuation) *pb.Evacu
 	info := describe(facts, e.Scope, e.Object.Name, e.Started, e.Shape.Length())
 	info.Reason = e.Reason
 	info.Forced = e.Forced
+	info.CloseConnections = e.CloseConnections
 	info.Meta = objectapi.MetaOf(e.Object)
 	info.NotFollowedBy = unreachableRegions(facts)
 	info.Scope = &pb.EvacuationScope{

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drill"
@@ -20,17 +22,34 @@ func (s *Service) Plan(ctx context.Context, r *evacuationpb.StartRequest) (*evac
 	if err != nil {
 		return nil, err
 	}
-	plan, err := json.Marshal(makePlan(s.World(ctx, e.Scope.Region), e))
+	var standbys []drill.Finding
+	var testing sync.WaitGroup
+	testing.Go(func() {
+		ctx := ctx
+		if deadline, isLimited := ctx.Deadline(); isLimited { // a standby that hangs must not cost the whole plan
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, deadline.Add(-200*time.Millisecond))
+			defer cancel()
+		}
+		standbys = s.TestStandbys(ctx, asDrill(e))
+	})
+	world := s.World(ctx, e.Scope.Region)
+	testing.Wait()
+	world.Standbys = standbys
+	plan, err := json.Marshal(makePlan(world, e))
 	if err != nil {
 		return nil, apierror.Refused(err)
 	}
 	return &evacuationpb.PlanResponse{Plan: plan, NotFollowedBy: unreachableRegions(s.facts())}, nil
 }
 
+func asDrill(e catalog.ScopedEvacuation) catalog.Drill {
+	return catalog.Drill{ID: "evacuation", Kind: catalog.DrillEvacuate, Scope: e.Scope, Shape: e.Shape, Forced: e.Forced}
+}
+
 // makePlan returns the plan of a drill of the same scope, adapted to an evacuation.
 func makePlan(w drill.World, e catalog.ScopedEvacuation) drill.Plan {
-	d := catalog.Drill{ID: "evacuation", Kind: catalog.DrillEvacuate, Scope: e.Scope, Shape: e.Shape, Forced: e.Forced}
-	plan := drill.MakePlan(withoutDrillsAnd(e.Scope, w), d)
+	plan := drill.MakePlan(withoutDrillsAnd(e.Scope, w), asDrill(e))
 	// An evacuation needs no vote and no gate.
 	plan.Findings = slices.DeleteFunc(plan.Findings, func(f drill.Finding) bool {
 		return f.Code == drill.GateClosed || f.Code == drill.RegionUnreachable

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/objectapi"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/locality"
@@ -37,6 +38,12 @@ type Service struct {
 	// World returns what a plan is made of, and Load has the load reports.
 	World func(ctx context.Context, region string) drill.World
 	Load  *loadreport.Store
+	// Arrivals returns what machines and load queries have measured.
+	Arrivals func(context.Context, *arrivalspb.Selection) *arrivalspb.ArrivalList
+	// OnlyReportingClients returns the services whose load reports have all calls.
+	OnlyReportingClients func(context.Context) map[catalog.ServiceName]bool
+	// TestStandbys sends the test requests to where the traffic would go.
+	TestStandbys func(context.Context, catalog.Drill) []drill.Finding
 }
 
 // Feature returns what a replica runs for evacuations.
@@ -94,11 +101,12 @@ func (s *Service) Start(ctx context.Context, r *evacuationpb.StartRequest) (*pb.
 // startRegion stores the evacuation of a whole region, which has a kind of its own.
 func (s *Service) startRegion(ctx context.Context, wanted catalog.ScopedEvacuation) (*pb.EvacuationInfo, error) {
 	e := catalog.Evacuation{
-		Region:   wanted.Scope.Region,
-		Started:  wanted.Started,
-		Duration: wanted.Shape.Hold,
-		Reason:   wanted.Reason,
-		Forced:   wanted.Forced,
+		Region:           wanted.Scope.Region,
+		Started:          wanted.Started,
+		Duration:         wanted.Shape.Hold,
+		Reason:           wanted.Reason,
+		Forced:           wanted.Forced,
+		CloseConnections: wanted.CloseConnections,
 	}
 	o, err := s.replace(ctx, wanted.Scope, catalog.KindEvacuation, e)
 	if err != nil {
@@ -143,6 +151,7 @@ func (s *Service) parse(r *evacuationpb.StartRequest) (e catalog.ScopedEvacuatio
 	e.Since = e.Started
 	e.Reason = r.GetReason()
 	e.Forced = r.GetForce()
+	e.CloseConnections = r.GetCloseConnections()
 	if _, exists := s.current(e.Scope); exists { // its endpoints may be gone during the work
 		return e, nil
 	}

@@ -192,7 +192,7 @@ func (w *World) assumptions(traffic []*followed) (out []string) {
 		out = append(out, "some services have no known traffic; where only those would move, the shares assume the same from every region")
 	}
 	if len(w.Graph.Edges) == 0 && len(w.Graph.Unknown) == 0 {
-		out = append(out, "dependencies are unknown, because no sidecar, gateway or gRPC client has reported a call")
+		out = append(out, "dependencies are unknown, because no sidecar, gateway, gRPC client or machine has reported a call between services")
 	}
 	return append(out, w.Graph.Unknown...)
 }

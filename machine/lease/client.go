@@ -80,12 +80,16 @@ type Client struct {
 	watches bool
 	// dirty tells the connection that update has changed.
 	dirty chan struct{}
+	// arrivals has the list of callers that waits to be sent.
+	arrivals      chan []byte
+	ordersChanged chan struct{}
 	// known has the replicas' addresses as last reported, with the health owner first. Only Run uses it.
 	known []string
 
 	mu      sync.Mutex
 	update  Update
 	status  Status
+	orders  []Order
 	changed chan struct{}
 }
 
@@ -95,11 +99,13 @@ func New(c Config) *Client {
 		c.Dial = (&net.Dialer{KeepAlive: -1}).DialContext
 	}
 	return &Client{
-		config:   c,
-		instance: rand.Uint64(),
-		dirty:    make(chan struct{}, 1),
-		update:   Update{Seq: 1},
-		changed:  make(chan struct{}),
+		config:        c,
+		instance:      rand.Uint64(),
+		dirty:         make(chan struct{}, 1),
+		arrivals:      make(chan []byte, 1),
+		ordersChanged: make(chan struct{}, 1),
+		update:        Update{Seq: 1},
+		changed:       make(chan struct{}),
 	}
 }
 

@@ -24,6 +24,12 @@ func (c *Client) serve(ctx context.Context, conn *connection) error {
 	defer reading.Wait()
 	defer cancel(nil)
 	context.AfterFunc(ctx, func() { _ = conn.NetConn().Close() })
+	select {
+	case <-c.arrivals: // it is outdated, and this replica may accept none
+	default:
+	}
+	c.noteOrders(conn.welcome.Orders)
+	defer c.noteOrders(nil)
 	reports := make(chan *Report)
 	reading.Go(func() { cancel(conn.read(ctx, reports)) })
 
@@ -50,6 +56,10 @@ func (c *Client) serve(ctx context.Context, conn *connection) error {
 		case <-c.dirty:
 			if c.currentUpdate().Seq != sent {
 				err = sendUpdate()
+			}
+		case list := <-c.arrivals:
+			if conn.welcome.Orders != nil {
+				err = conn.write(Update{Arrivals: list})
 			}
 		case <-renew.C:
 			due = due.Add(time.Since(due).Truncate(RenewEvery) + RenewEvery)
@@ -94,6 +104,9 @@ func (c *Client) take(conn *connection, r *Report) error {
 	}
 	if len(r.Replicas) > 0 {
 		c.learn(conn.address, r.Replicas)
+	}
+	if r.Orders != nil {
+		c.noteOrders(r.Orders)
 	}
 	c.noteResult(r)
 	return nil

@@ -49,6 +49,8 @@ type Update struct {
 	Withdrawn []Key `json:"withdrawn,omitempty"`
 	// Failures say why services have no registration.
 	Failures []Failure `json:"failures,omitempty"`
+	// Arrivals is an [arrivalspb.ArrivalList]. An update that has one has nothing else, and gets no answer.
+	Arrivals []byte `json:"arrivals,omitempty"`
 }
 
 // Report is every message of a replica.
@@ -64,6 +66,10 @@ type Report struct {
 	TTL time.Duration `json:"ttl,omitempty"`
 	// RenewIn is when the client should renew next. Renewals that arrive together wake the replica only once.
 	RenewIn time.Duration `json:"renewIn,omitempty"`
+	// Orders replace all earlier ones unless they are nil. The first report has an empty list, which says that the replica
+	// accepts [Update.Arrivals].
+	Orders []Order `json:"orders,omitzero"`
+
 	// Seq is that of the update which the remaining fields describe. It is zero if they are not set.
 	Seq uint64 `json:"seq,omitempty"`
 	// Published is true when all withdrawals, and all registrations that are not refused, are published.

@@ -42,6 +42,11 @@ type client struct {
 	result   lease.Report
 	greeted  time.Time
 	replicas []string
+
+	// arrivals is its last list of callers, and arrived the time of that. orders are those that it was last sent.
+	arrivals []byte
+	arrived  time.Time
+	orders   []lease.Order
 }
 
 func newClient(grant machinetoken.Grant, instance uint64, from netip.Addr, send func(lease.Report), now time.Time) *client {

@@ -42,6 +42,7 @@ func (k *Keeper) Serve(ctx context.Context, l net.Listener) error {
 	telling, stopTelling := context.WithCancel(ctx)
 	defer stopTelling()
 	running.Go(func() { k.tellWatchers(telling) })
+	running.Go(func() { k.sendOrders(telling) })
 	failures := throttle.New(failuresPerSecond, failureBurst, maxFailingPeers, time.Now)
 	for n := 0; ; n++ {
 		conn, err := l.Accept()
@@ -126,7 +127,7 @@ func (k *Keeper) admit(c *client) (t *table) {
 		}
 		if refusal = k.table.admit(c); refusal == nil {
 			t = k.table
-			c.send(lease.Report{Replicas: c.replicas, TTL: k.TTL})
+			c.send(lease.Report{Replicas: c.replicas, TTL: k.TTL, Orders: []lease.Order{}})
 		}
 	})
 	if refusal != nil {
@@ -148,7 +149,10 @@ func (k *Keeper) receive(ctx context.Context, s *session, t *table, c *client) e
 		}
 		now := time.Now()
 		c.renew(now)
-		if isUpdate {
+		if isUpdate && len(update.Arrivals) > 0 {
+			k.noteArrivals(c, update.Arrivals)
+			*update = lease.Update{}
+		} else if isUpdate {
 			if err := validate(update); err != nil {
 				s.send(lease.Report{Refusal: &lease.Refusal{Reason: fmt.Sprintf("%.500s", err.Error()), Permanent: true}})
 				return err

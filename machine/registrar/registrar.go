@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/callers"
 	"github.com/federator/federator/machine/check"
 	"github.com/federator/federator/machine/definition"
 	"github.com/federator/federator/machine/lease"
@@ -47,6 +48,8 @@ type Config struct {
 	Report func(Status)
 	// Located is called with the address of each new endpoint, before its checks start. It may be nil.
 	Located func(netip.Addr)
+	// Watch is called with the endpoints whenever they are sent to Leases. It may be nil.
+	Watch func([]callers.Endpoint)
 	// Look reads the machine's addresses. The default is [interfaces.Look].
 	Look func() (interfaces.Machine, error)
 }
@@ -256,6 +259,7 @@ func (r *Registrar) noteResult(e *endpoint, name catalog.ServiceName, result che
 // says why services have no healthy endpoint.
 func (r *Registrar) send() (status Status) {
 	var registrations []lease.Registration
+	var watched []callers.Endpoint
 	var failures []lease.Failure
 	r.mu.Lock()
 	for _, key := range slices.Sorted(maps.Keys(r.endpoints)) {
@@ -267,6 +271,11 @@ func (r *Registrar) send() (status Status) {
 			registrations = append(registrations, lease.Registration{
 				Service: e.Name, Address: e.address, Ports: e.Ports, Zone: e.Zone, Weight: e.Weight,
 				Sidecar: r.config.Sidecar, Health: e.result.Health,
+			})
+			watched = append(watched, callers.Endpoint{
+				Registration:      registrations[len(registrations)-1],
+				BehindNAT:         !e.address.IsLoopback() && !r.machine.Has(e.address),
+				CommandsPerSecond: commandsPerSecond(e.Checks),
 			})
 		}
 		if e.result.Health != catalog.Healthy {
@@ -295,7 +304,19 @@ func (r *Registrar) send() (status Status) {
 		return status
 	}
 	r.sent, r.announced = registrations, false
+	if r.config.Watch != nil {
+		r.config.Watch(watched)
+	}
 	return status
+}
+
+func commandsPerSecond(checks []definition.Check) (rate float64) {
+	for _, c := range checks {
+		if len(c.Command) > 0 {
+			rate += 1 / c.Interval.Seconds()
+		}
+	}
+	return rate
 }
 
 // report adds the replicas' answer to a status, and logs what is new about it.

@@ -1,10 +1,20 @@
 // Package sockets reads the state of the TCP connections in this network namespace, as ss(8) does, and
 // uses it to wait until a [Sidecar] has delivered what its program sent before it exited.
 //
+// A machine also uses it to see and to close the connections of its servers.
+//
 // Without a sidecar, the kernel delivers the data of a closed socket. With one, megabytes can still be in front of Envoy
 // or inside it, and would end with Envoy. Envoy does not report that amount, but its sockets show it: Envoy keeps data only
 // while a send queue is full, while an HTTP/2 window is exhausted, or while it is still connecting.
 package sockets
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"time"
+)
+
+var native = binary.NativeEndian
 
 // State is the kernel's number for a state of TCP.
 type State uint8
@@ -13,6 +23,7 @@ type State uint8
 const (
 	Established State = 1
 	SynSent     State = 2
+	SynReceived State = 3
 	FinWait1    State = 4
 	FinWait2    State = 5
 	CloseWait   State = 8
@@ -26,6 +37,14 @@ type ID struct {
 	family uint8
 	kernel [48]byte
 }
+
+// Cookie is unique among all sockets that the kernel has had since it started.
+func (id ID) Cookie() uint64 {
+	return uint64(native.Uint32(id.kernel[40:])) | uint64(native.Uint32(id.kernel[44:]))<<32
+}
+
+// File is a file descriptor of a process. The zero value is none.
+type File struct{ process, number int }
 
 // TCP is a TCP socket of any process.
 type TCP struct {
@@ -43,4 +62,20 @@ type TCP struct {
 	Moved uint64
 	// Retries is how many retransmissions or probes in a row its peer has not answered.
 	Retries uint8
+
+	Local, Remote netip.AddrPort
+	Inode         uint32
+	// Received is the bytes that its peer has sent. HasReceived is false if that is only a FIN.
+	Received    uint64
+	HasReceived bool
+	// SinceSent and SinceReceived are the times since the last data, or since the handshake.
+	SinceSent, SinceReceived time.Duration
+	// AcksSent counts the segments without data that it has sent, and AckDelay is how long it may hold one back.
+	AcksSent uint32
+	AckDelay time.Duration
+	// SegmentSize is the most data that it sends in one segment.
+	SegmentSize uint32
 }
+
+// Idle returns the time since data has last moved in either direction.
+func (s *TCP) Idle() time.Duration { return min(s.SinceSent, s.SinceReceived) }

@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
@@ -12,23 +14,29 @@ import (
 
 // These are from sock_diag(7) and linux/inet_diag.h.
 const (
-	infoAttribute, cgroupAttribute = 2, 21
+	filterAttribute, infoAttribute, cgroupAttribute = 1, 2, 21
 	// messageSize is that of struct inet_diag_msg.
 	messageSize = 72
 	// These are offsets in struct tcp_info.
-	bytesAcked, bytesReceived = 120, 128
+	ackTimeout, sendMSS                          = 12, 16
+	lastDataSent, lastDataReceived               = 44, 52
+	bytesAcked, bytesReceived                    = 120, 128
+	segmentsOut, dataSegmentsIn, dataSegmentsOut = 136, 152, 156
 
 	listedStates = 1<<Established | 1<<SynSent | 1<<FinWait1 | 1<<FinWait2 | 1<<CloseWait | 1<<LastAck | 1<<Listen | 1<<Closing
 )
 
 // List returns the TCP sockets of IPv4 and IPv6. It needs no privileges.
-func List() ([]TCP, error) {
+func List() ([]TCP, error) { return list(listedStates, nil) }
+
+func list(states uint32, attributes []byte) ([]TCP, error) {
 	var all []TCP
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		messages, err := request(unix.SOCK_DIAG_BY_FAMILY, netlink.Dump, ID{family: family})
+		messages, err := request(unix.SOCK_DIAG_BY_FAMILY, netlink.Dump, ID{family: family}, states, attributes)
 		if err != nil {
 			return nil, fmt.Errorf("list TCP sockets: %w; this needs the kernel module tcp_diag", err)
 		}
+		all = slices.Grow(all, len(messages))
 		for _, m := range messages {
 			s, err := parse(m.Data)
 			if err != nil {
@@ -42,7 +50,7 @@ func List() ([]TCP, error) {
 
 // Reset aborts a connection, so that its peer gets an error instead of an end of file. It needs CAP_NET_ADMIN.
 func Reset(id ID) error {
-	_, err := request(unix.SOCK_DESTROY, netlink.Acknowledge, id)
+	_, err := request(unix.SOCK_DESTROY, netlink.Acknowledge, id, listedStates, nil)
 	if err == nil || errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ESTALE) { // it has ended
 		return nil
 	}
@@ -50,15 +58,15 @@ func Reset(id ID) error {
 }
 
 // request sends a struct inet_diag_req_v2.
-func request(kind netlink.HeaderType, flags netlink.HeaderFlags, id ID) ([]netlink.Message, error) {
+func request(kind netlink.HeaderType, flags netlink.HeaderFlags, id ID, states uint32, attributes []byte) ([]netlink.Message, error) {
 	conn, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	data := []byte{id.family, unix.IPPROTO_TCP, 1 << (infoAttribute - 1), 0}
-	data = binary.NativeEndian.AppendUint32(data, listedStates)
-	data = append(data, id.kernel[:]...)
+	data = native.AppendUint32(data, states)
+	data = slices.Concat(data, id.kernel[:], attributes)
 	return conn.Execute(netlink.Message{Header: netlink.Header{Type: kind, Flags: netlink.Request | flags}, Data: data})
 }
 
@@ -70,12 +78,15 @@ func parse(message []byte) (TCP, error) {
 		ID:      ID{family: message[0], kernel: [48]byte(message[4:52])},
 		State:   State(message[1]),
 		Retries: message[3],
-		User:    binary.NativeEndian.Uint32(message[64:]),
-		Open:    binary.NativeEndian.Uint32(message[68:]) != 0, // the inode
+		User:    native.Uint32(message[64:]),
+		Inode:   native.Uint32(message[68:]),
+		Local:   addressOf(message[0], message[8:24], message[4:6]),
+		Remote:  addressOf(message[0], message[24:40], message[6:8]),
 	}
+	s.Open = s.Inode != 0
 	if s.State != Listen && s.State != SynSent { // the fields count connections, or the SYN
-		s.Unread = uint64(binary.NativeEndian.Uint32(message[56:]))
-		s.Unsent = uint64(binary.NativeEndian.Uint32(message[60:]))
+		s.Unread = uint64(native.Uint32(message[56:]))
+		s.Unsent = uint64(native.Uint32(message[60:]))
 	}
 	// A FIN counts as one byte.
 	if s.Unread > 0 && slices.Contains([]State{CloseWait, LastAck, Closing}, s.State) {
@@ -93,11 +104,33 @@ func parse(message []byte) (TCP, error) {
 		case cgroupAttribute:
 			s.Cgroup = attributes.Uint64()
 		case infoAttribute:
-			if info := attributes.Bytes(); len(info) >= bytesReceived+8 {
-				s.Moved = binary.NativeEndian.Uint64(info[bytesAcked:]) + binary.NativeEndian.Uint64(info[bytesReceived:])
-				s.Moved -= min(s.Unread, s.Moved)
-			}
+			attributes.Do(s.parseInfo)
 		}
 	}
 	return s, attributes.Err()
+}
+
+func addressOf(family uint8, address, port []byte) netip.AddrPort {
+	if family == unix.AF_INET {
+		address = address[:4]
+	}
+	ip, _ := netip.AddrFromSlice(address) // the length is right
+	return netip.AddrPortFrom(ip.Unmap(), binary.BigEndian.Uint16(port))
+}
+
+// parseInfo reads a struct tcp_info.
+func (s *TCP) parseInfo(info []byte) error {
+	if len(info) < dataSegmentsOut+4 {
+		return nil
+	}
+	s.Received = native.Uint64(info[bytesReceived:])
+	s.Moved = native.Uint64(info[bytesAcked:]) + s.Received
+	s.Moved -= min(s.Unread, s.Moved)
+	s.HasReceived = native.Uint32(info[dataSegmentsIn:]) > 0
+	s.SinceSent = time.Duration(native.Uint32(info[lastDataSent:])) * time.Millisecond
+	s.SinceReceived = time.Duration(native.Uint32(info[lastDataReceived:])) * time.Millisecond
+	s.AcksSent = native.Uint32(info[segmentsOut:]) - native.Uint32(info[dataSegmentsOut:])
+	s.AckDelay = time.Duration(native.Uint32(info[ackTimeout:])) * time.Microsecond
+	s.SegmentSize = native.Uint32(info[sendMSS:])
+	return nil
 }

@@ -2,10 +2,41 @@
 
 package sockets
 
-import "errors"
+import (
+	"context"
+	"errors"
+	"net/netip"
+)
 
 // List fails, because it needs Linux.
 func List() ([]TCP, error) { return nil, errors.ErrUnsupported }
 
 // Reset fails, because it needs Linux.
 func Reset(ID) error { return errors.ErrUnsupported }
+
+// ListServed fails, because it needs Linux.
+func ListServed([]uint16) ([]TCP, error) { return nil, errors.ErrUnsupported }
+
+// Get fails, because it needs Linux.
+func Get(ID) (TCP, error) { return TCP{}, errors.ErrUnsupported }
+
+// EndsHere is false, because it needs Linux.
+func EndsHere(context.Context, netip.AddrPort) bool { return false }
+
+// Endings needs Linux.
+type Endings struct{}
+
+// WatchEndings fails, because it needs Linux.
+func WatchEndings([]uint16) (*Endings, error) { return nil, errors.ErrUnsupported }
+
+// Next fails, because it needs Linux.
+func (*Endings) Next() (TCP, error) { return TCP{}, errors.ErrUnsupported }
+
+// Close does nothing.
+func (*Endings) Close() error { return nil }
+
+// FindFiles finds none, because it needs Linux.
+func FindFiles() map[uint32]File { return nil }
+
+// Shutdown fails, because it needs Linux.
+func Shutdown(TCP, File) error { return errors.ErrUnsupported }

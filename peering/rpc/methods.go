@@ -3,6 +3,7 @@ package rpc
 import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/acmepb"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/authoritypb"
 	"github.com/federator/federator/internal/api/checkerrorspb"
 	"github.com/federator/federator/internal/api/connprobepb"
@@ -102,6 +103,9 @@ var methods = map[string]need{
 
 	lookupspb.Lookups_List_FullMethodName:    viewer,
 	lookupspb.Lookups_Collect_FullMethodName: replica,
+
+	arrivalspb.Arrivals_List_FullMethodName:    viewer,
+	arrivalspb.Arrivals_Collect_FullMethodName: replica,
 
 	connprobepb.Connections_Probe_FullMethodName: operator, // a viewer must not make replicas open connections
 	connprobepb.Connections_Try_FullMethodName:   replica,

@@ -7,16 +7,20 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dns/counter"
 	"github.com/federator/federator/failover/connprobe"
 	"github.com/federator/federator/federation/ca/workloads"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/connprobepb"
 	"github.com/federator/federator/internal/api/settingspb"
 	"github.com/federator/federator/machine/leases"
 	"github.com/federator/federator/peering/machinetoken"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/replica/settings"
+	"github.com/federator/federator/telemetry/arrivals"
 	"github.com/federator/federator/telemetry/lookups"
 )
 
@@ -95,6 +99,17 @@ var _ = registerCases([]problemCase{{
 	},
 	want:     []finding{{Severity: "warning", Code: "lookups-failing", Subject: "service shop/search"}},
 	wantText: "it was withdrawn",
+}, {
+	name: "a client still calls an evacuated endpoint",
+	setup: func(v *View) {
+		kept := &arrivalspb.Caller{Address: "10.3.0.100", Open: 1, ConnectionAge: durationpb.New(40 * time.Minute)}
+		gone := &arrivalspb.Caller{Address: "10.3.0.101", Idle: durationpb.New(50 * time.Second)}
+		v.Features = append(v.Features, &arrivals.Snapshot{Withdrawn: []*arrivalspb.Endpoint{{
+			Service: "shop/checkout", Id: "10.0.0.7:80", Withdrawn: durationpb.New(time.Minute), Callers: []*arrivalspb.Caller{kept, gone},
+		}}})
+	},
+	want:     []finding{{Severity: "warning", Code: "still-called", Subject: "service shop/checkout"}},
+	wantText: "10.3.0.100 still calls 10.0.0.7:80, on a connection that is 40m0s old",
 }, {
 	name: "a healthy endpoint accepts no connections",
 	setup: withProbe(&connprobepb.Report{Paths: []*connprobepb.Path{{

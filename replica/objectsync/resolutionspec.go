@@ -50,6 +50,8 @@ func translateResolutionPolicy(namespace string, created time.Time, spec *v1alph
 		out.Policy.RegionGroups = append(out.Policy.RegionGroups, toStrings(group))
 	}
 	out.Policy.SkipProbes = spec.SkipProbes
+	out.Policy.CloseConnections = spec.CloseConnections
+	out.Policy.IgnoreCallers = spec.IgnoreCallers
 	out.Policy.Capacity = translateCapacity(spec.Capacity)
 	var spreadErr, failbackErr, outsideErr, requestErr error
 	out.Policy.SpreadWithin, spreadErr = parseDuration("spreadWithin", spec.SpreadWithin)

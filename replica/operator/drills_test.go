@@ -135,11 +135,11 @@ func TestDrillLifecycle(t *testing.T) {
 		t.Errorf("expected only the stopped drill, found %v", list)
 	}
 
-	// The report has three formats. Its verdict stays "open", because the drill ended before its objective could be measured.
+	// The report has three formats. Its verdict is "unproven", because the drill ended before its objective could be measured.
 	for format, part := range map[string]string{"text": "outcome", "json": `"verdict"`, "html": "<svg"} {
 		r, err := f.server.ReportDrill(f.localContext(), &pb.ReportDrillRequest{Format: format})
 		must.OK(f.t, err)
-		if !strings.Contains(string(r.GetReport()), part) || r.GetVerdict() != "open" {
+		if !strings.Contains(string(r.GetReport()), part) || r.GetVerdict() != "unproven" {
 			t.Errorf("%s: expected the verdict open and %q, found %s and %s", format, part, r.GetVerdict(), r.GetReport())
 		}
 	}

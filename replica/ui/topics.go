@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/failover/whatif"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/lookupspb"
@@ -64,6 +65,8 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 		return polled(a, loadpb.EndpointLoad_List_FullMethodName, &loadpb.EndpointsRequest{}, &loadpb.EndpointsResponse{}, parameters, 3*time.Second)
 	case "lookups":
 		return polled(a, lookupspb.Lookups_List_FullMethodName, &lookupspb.ListRequest{}, &lookupspb.LookupList{}, parameters, 5*time.Second)
+	case "callers":
+		return polled(a, arrivalspb.Arrivals_List_FullMethodName, &arrivalspb.Selection{}, &arrivalspb.ArrivalList{}, parameters, 3*time.Second)
 	case "history":
 		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
 	case "whatif":

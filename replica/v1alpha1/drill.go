@@ -180,7 +180,7 @@ type DrillStatus struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=2048
 	Detail string `json:"detail,omitempty"`
-	// Verdict is that of the report: passed, failed, open or unproven.
+	// Verdict is that of the report: passed, failed or unproven. It is open while the drill runs.
 	// +optional
 	// +kubebuilder:validation:MaxLength=32
 	Verdict string `json:"verdict,omitempty"`

@@ -132,6 +132,17 @@ type ResolutionPolicySpec struct {
 	// TestRequest is a harmless HTTP GET request, which each region sends to the service during a drill.
 	// +optional
 	TestRequest *TestRequest `json:"testRequest,omitempty"`
+	// CloseConnections makes machines close the kept connections of an endpoint that is evacuated, drilled or in maintenance.
+	// It has no effect on pods.
+	// +optional
+	CloseConnections *bool `json:"closeConnections,omitempty"`
+	// IgnoreCallers are networks, such as 10.0.9.0/24, whose connections machines neither report nor close. It is for
+	// monitoring, which calls each endpoint by its address.
+	// +optional
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:MaxLength=49
+	// +listType=atomic
+	IgnoreCallers []string `json:"ignoreCallers,omitempty"`
 }
 
 // Capacity declares how many requests the endpoints of a service can serve.

@@ -119,6 +119,24 @@ func (s *Store) eachSaturation(service catalog.ServiceName, from, to second, vis
 	})
 }
 
+// Unanswered has the mean number of one caller's requests to one place that had no answer, and of those whose server has stopped
+// answering.
+type Unanswered struct {
+	Key
+	Waiting, Hanging float64
+}
+
+// Unanswered returns those of the region's clients in a period.
+func (s *Store) Unanswered(q Query) (all []Unanswered) {
+	from, to, begin, end := s.period(q)
+	s.eachSaturation(q.Service, from, to, func(k Key, sum signals.Saturation) {
+		if sum.Waiting > 0 {
+			all = append(all, Unanswered{k, meanOf(sum.Waiting, end.Sub(begin)), meanOf(sum.Hanging, end.Sub(begin))})
+		}
+	})
+	return all
+}
+
 // summarizeSaturation returns the saturation of this region without callers. If that is too long, it keeps the worst.
 func (s *Store) summarizeSaturation(service catalog.ServiceName, from, to second) *loadpb.SaturationSummary {
 	sums := map[Key]*entry[Key, signals.Saturation]{}

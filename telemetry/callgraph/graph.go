@@ -1,4 +1,4 @@
-// Package callgraph says which services call which, as far as xDS clients have reported it.
+// Package callgraph says which services call which, as far as xDS clients and machines have reported it.
 //
 //	loadreport ─> Service, which also asks one replica of each other region ─> Graph ─> drills, what-if, check
 //
@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/signals"
+	"github.com/federator/federator/telemetry/arrivals"
 )
 
 // maxSharing is how many services may share an identity before it says nothing about any of them.
@@ -50,8 +51,8 @@ type Graph struct {
 	served map[string][]catalog.ServiceName // by SPIFFE ID
 }
 
-// New attributes calls to the services whose endpoints have the caller's identity.
-func New(trustDomain string, services []*catalog.Service, calls []Call) Graph {
+// New attributes calls to the services whose endpoints have the caller's identity. It adds the calls that machines have seen.
+func New(trustDomain string, services []*catalog.Service, calls []Call, seen ...arrivals.Dependency) Graph {
 	g := Graph{served: map[string][]catalog.ServiceName{}}
 	for _, s := range services {
 		for _, b := range locality.AllBackends(s) {
@@ -71,6 +72,9 @@ func New(trustDomain string, services []*catalog.Service, calls []Call) Graph {
 				g.Edges = append(g.Edges, Edge{From: from, To: c.Service, Kind: c.Kind, Region: c.Region, Gateway: c.Gateway})
 			}
 		}
+	}
+	for _, d := range seen {
+		g.Edges = append(g.Edges, Edge{From: d.From, To: d.To, Kind: signals.Federated, Region: d.Region})
 	}
 	slices.SortFunc(g.Edges, func(a, b Edge) int {
 		return cmp.Or(a.From.Compare(b.From), a.To.Compare(b.To), cmp.Compare(a.Kind, b.Kind),

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/peering/exchange"
@@ -22,6 +23,7 @@ import (
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/signals/health"
 	"github.com/federator/federator/signals/loadreport"
+	"github.com/federator/federator/telemetry/arrivals"
 )
 
 const (
@@ -45,6 +47,8 @@ type Service struct {
 	*exchange.Exchange
 	Load     *loadreport.Store
 	External *external.Directory
+	// Arrivals returns the callers that machines have seen. It may be nil.
+	Arrivals func(context.Context, *arrivalspb.Selection) *arrivalspb.ArrivalList
 
 	mu     sync.Mutex
 	latest Graph
@@ -120,6 +124,11 @@ func (x *Service) Graph(ctx context.Context) Graph {
 	}
 	var calls []Call
 	var unknown []string
+	var seen *arrivalspb.ArrivalList
+	var asking sync.WaitGroup
+	if x.Arrivals != nil {
+		asking.Go(func() { seen = x.Arrivals(ctx, &arrivalspb.Selection{}) })
+	}
 	for _, reply := range x.askRegions(ctx) {
 		calls = append(calls, decodeCalls(reply.Answer, reply.Region)...)
 		switch {
@@ -129,7 +138,9 @@ func (x *Service) Graph(ctx context.Context) Graph {
 			unknown = append(unknown, fmt.Sprintf("some calls of region %s are unknown, because it has too many", reply.Region))
 		}
 	}
-	g := New(x.TrustDomain, x.Catalog.Services(), calls)
+	asking.Wait()
+	services := x.Catalog.Services()
+	g := New(x.TrustDomain, services, calls, arrivals.Dependencies(seen, services, x.Catalog.Conditions())...)
 	g.Gateways = x.External.Gateways()
 	g.Unknown = unknown
 	if ctx.Err() == nil {

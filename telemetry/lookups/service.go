@@ -53,6 +53,11 @@ func (x *Service) InRegion(ctx context.Context) *Summary {
 	return x.ofRegions(ctx, &lookupspb.CollectRequest{}, nil)
 }
 
+// Anywhere is like [Service.InRegion], for all regions.
+func (x *Service) Anywhere(ctx context.Context) *Summary {
+	return x.ofRegions(ctx, &lookupspb.CollectRequest{}, x.Members.Regions())
+}
+
 // List implements [lookupspb.LookupsServer].
 func (x *Service) List(ctx context.Context, r *lookupspb.ListRequest) (*lookupspb.LookupList, error) {
 	if written := r.GetService(); written != "" {

@@ -129,13 +129,13 @@ func (a *adoption) followTheGuide() {
 	}
 	a.measure("the provider's health check", limits{}, a.letTheProviderFollow)
 	a.loseTheRegion("the loss of a region", limits{outside: lossLimit}, allAtHome())
-	a.drill("a drill in the form overflow", onlyUsersLeave(), "were not moved", "objective: unproven")
+	a.drill("a drill in the form overflow", onlyUsersLeave(), "were not moved", "verdict: unproven")
 
 	a.measure("the change to the full form", limits{changeLimit, changeLimit}, func() {
 		a.makeFull(a.namespace)
 		a.awaitAnswers(allAtHome())
 	})
-	a.drill("a drill in the full form", allLeave(), "objective: passed")
+	a.drill("a drill in the full form", allLeave(), "because no machine reports the connections", "calls succeeded while the traffic was away")
 	a.succeeds("the provider of shop/web was told to leave us-west", "drill report --strict=false --context eu-central")
 	a.measure("equal weights", limits{}, func() {
 		a.applyPolicy("weights: [{place: us-west, weight: 1}, {place: eu-central, weight: 1}]")

@@ -27,7 +27,7 @@ const patience = 90 * time.Second
 
 func TestMain(m *testing.M) {
 	parallel.Limit(8) // the tests mostly wait
-	world.Main(m, serverRole, grpcCallerRole)
+	world.Main(m, serverRole, grpcCallerRole, loggingServerRole, callerRole)
 }
 
 var serverRole = world.Role{Name: "server", Run: func(args []string) error { return serve(args[0]) }}

@@ -62,7 +62,7 @@ func TestPlainClientsGetVerdicts(t *testing.T) {
 	}
 	drill := func(code int, want string, flags ...string) {
 		t.Helper()
-		start := strings.Fields("drill start --evacuate west --service shop/checkout --ramp 2s --hold 25s --return 2s --wait")
+		start := strings.Fields("drill start --evacuate west --service shop/checkout --ramp 2s --hold 30s --return 2s --wait")
 		r := p.fleet.Command(append(append(start, flags...), "--socket", east.Sock)...)
 		out, _ := r.CombinedOutput()
 		if r.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
@@ -72,9 +72,9 @@ func TestPlainClientsGetVerdicts(t *testing.T) {
 	apply := func(policy string) { east.CLI("apply", "-f", p.fleet.Write("policy.yaml", policy)).OK(t) }
 
 	t.Log("nothing is known")
-	expect(0, `west +unknown`, "what-if", "--strict=false")
+	expect(0, `west +unproven`, "what-if", "--strict=false")
 	expect(3, "no ResolutionPolicy declares a capacity", "what-if")
-	expect(3, "UNKNOWN", "drill", "plan", "--evacuate", "west")
+	expect(3, "UNPROVEN", "drill", "plan", "--evacuate", "west")
 	drill(3, "west: the clients of shop/checkout report no calls")
 
 	t.Log("the lookups show that a capacity is not enough")
@@ -89,15 +89,16 @@ func TestPlainClientsGetVerdicts(t *testing.T) {
 
 	t.Log("Prometheus knows the load")
 	apply(policy)
-	expect(0, `west +ok +1 +[23]\d `, "what-if")
-	expect(3, `west +overloaded`, "what-if", "--factor", "2")
-	expect(0, "\nSAFE", "drill", "plan", "--evacuate", "west")
+	expect(0, `west +passed +1 +[23]\d `, "what-if")
+	expect(3, `west +failed: overloaded`, "what-if", "--factor", "2")
+	expect(0, "\nPASSED", "drill", "plan", "--evacuate", "west")
 
 	t.Log("a drill sends requests of its own")
 	p.servers["east"].status.Store(http.StatusTooManyRequests)
-	drill(3, "the server answered with the status 429")
+	expect(3, "the test request to its standby .* status 429", "drill", "plan", "--evacuate", "west")
+	drill(3, "the test request to its standby")
 	p.servers["east"].status.Store(http.StatusOK)
-	drill(0, "objective: passed")
+	drill(0, "the real traffic of shop/checkout left")
 
 	t.Log("the load doubles")
 	p.rate.Store(50)

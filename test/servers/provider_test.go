@@ -65,7 +65,7 @@ func TestGdnsdFollowsThroughNginx(t *testing.T) {
 		var report string
 		await.Until(p, patience, "the report", func() error {
 			report = admin.CLI("drill", "report", id).Out
-			if strings.HasPrefix(report, "OPEN") || strings.Contains(report, "has not reported") || strings.Contains(report, "not judged") {
+			if strings.HasPrefix(report, "RUNNING") || strings.Contains(report, "has not reported") || strings.Contains(report, "not judged") {
 				return fmt.Errorf("found %s", report)
 			}
 			return nil
@@ -84,7 +84,8 @@ func TestGdnsdFollowsThroughNginx(t *testing.T) {
 	p.startGdnsd()
 	says("the outside traffic of shop/web will move", "drill", "plan", "--evacuate", "west")
 	says("short-hold", "drill", "plan", "--evacuate", "west", "--hold", "5s")
-	if report := drill("polled"); !strings.HasPrefix(report, "PASSED") || !strings.Contains(report, "the provider of shop/web was told to leave west") {
+	const onlyDoubt = "UNPROVEN: for shop/web, it is unknown whether the real traffic left" // its servers are listed, and have no load query
+	if report := drill("polled"); !strings.HasPrefix(report, onlyDoubt) || !strings.Contains(report, "the provider of shop/web was told to leave west") {
 		t.Errorf("a drill with a provider:\n%s", report)
 	}
 

@@ -142,7 +142,7 @@ func (b *tab) startDrill(fields ...string) {
 	b.click("#new-drill")
 	b.fill(fields...)
 	b.click("#plan")
-	b.sees("This drill can start, but its effect is partly unknown", "no ResolutionPolicy declares a capacity")
+	b.sees("Unproven: this drill can start, but its effect is partly unknown", "no ResolutionPolicy declares a capacity")
 	b.click("#start")
 	b.click("#confirm")
 	b.until("location.pathname.startsWith('/drills/')")

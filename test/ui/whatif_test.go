@@ -37,9 +37,9 @@ func TestWhatIfGivesTheSameVerdictsOnThePageAndTheCommandLine(t *testing.T) {
 		badge          string
 		tone, headline string
 	}{
-		{"requestsPerEndpoint: 100, " + demand, "ok", 0, "Survivable", "good", "Yes: you can lose any one region"},
-		{"requestsPerEndpoint: 50, " + demand, "overloaded", 3, "Overloads", "bad", "No: you cannot lose east or west"},
-		{"requestsPerEndpoint: 100", "unknown", 3, "Unknown", "unknown", "Unknown: no single loss is known to do harm"},
+		{"requestsPerEndpoint: 100, " + demand, "ok", 0, "Passed", "good", "Yes: you can lose any one region"},
+		{"requestsPerEndpoint: 50, " + demand, "overloaded", 3, "Failed: overloaded", "bad", "No: you cannot lose east or west"},
+		{"requestsPerEndpoint: 100", "unknown", 3, "Unproven", "unknown", "Unproven: no single loss is known to do harm"},
 	} {
 		f.Pipe(policy+"spec: {capacity: {"+step.capacity+"}}", "apply", "-f", "-", "--socket", agent.Sock).OK(t)
 		want := map[string]string{"west": step.verdict, "east": step.verdict}

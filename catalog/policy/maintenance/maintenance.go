@@ -29,6 +29,8 @@ type Spec struct {
 	Reason string `json:"reason"`
 	// Until is when the endpoints return, such as 2030-01-31T18:00:00Z, by the clocks of most replicas. The default is never.
 	Until time.Time `json:"until,omitzero"`
+	// CloseConnections makes the machines of the endpoints close their kept connections.
+	CloseConnections bool `json:"closeConnections,omitempty" protocol:"22"`
 }
 
 // ValidateEndpoint reports a problem in [Spec.Endpoint].

@@ -129,6 +129,11 @@ spec:
                 required:
                 - requestsPerEndpoint
                 type: object
+              closeConnections:
+                description: |-
+                  CloseConnections makes machines close the kept connections of an endpoint that is evacuated, drilled or in maintenance.
+                  It has no effect on pods.
+                type: boolean
               failback:
                 description: Failback delays the return of traffic to a locality that
                   has failed. By default, traffic returns as soon as it recovers.
@@ -172,6 +177,16 @@ spec:
                   FixedOrder ranks the regions of the order before the client's own, so that one
                   region is active for all clients and the others stand by.
                 type: boolean
+              ignoreCallers:
+                description: |-
+                  IgnoreCallers are networks, such as 10.0.9.0/24, whose connections machines neither report nor close. It is for
+                  monitoring, which calls each endpoint by its address.
+                items:
+                  maxLength: 49
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
               inherit:
                 description: Inherit says whether the fields that this policy does
                   not set come from the default policy. The default is true.

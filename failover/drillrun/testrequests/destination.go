@@ -53,6 +53,10 @@ func (s *Sender) choose(service *catalog.Service, c *catalog.Conditions, port ui
 	if ips := s.clustersetIPs(service.Name); len(ips) > 0 && !service.Headless {
 		return netip.AddrPortFrom(ips[0], port), calljudge.Place{}, nil
 	}
+	return chooseEndpoint(service, c, port)
+}
+
+func chooseEndpoint(service *catalog.Service, c *catalog.Conditions, port uint16) (netip.AddrPort, calljudge.Place, error) {
 	in := locality.Input{Service: service, Conditions: c, Client: randomZone(c), Port: port, DirectOnly: true}
 	region, e := pick(locality.Resolve(in))
 	if e == nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/ownconn"
 	"github.com/federator/federator/signals"
 )
 
@@ -57,7 +58,7 @@ func send(ctx context.Context, address netip.AddrPort, service catalog.ServiceNa
 	request.Header.Set("User-Agent", userAgent)
 	transport := &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { // the transport's own context outlives the request
-			return new(net.Dialer).DialContext(ctx, "tcp", address.String())
+			return (&net.Dialer{ControlContext: ownconn.Mark}).DialContext(ctx, "tcp", address.String())
 		},
 		TLSClientConfig:        &tls.Config{InsecureSkipVerify: true}, // the request has no secret, and the service may have any CA
 		TLSHandshakeTimeout:    timeout,

@@ -104,9 +104,11 @@ type StartRequest struct {
 	Return   *durationpb.Duration `protobuf:"bytes,5,opt,name=return,proto3" json:"return,omitempty"`
 	Reason   string               `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Ignore the safety rules of policies.
-	Force         bool `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Force bool `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`
+	// Make machines close the kept connections in the scope.
+	CloseConnections bool `protobuf:"varint,8,opt,name=close_connections,json=closeConnections,proto3" json:"close_connections,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StartRequest) Reset() {
@@ -184,6 +186,13 @@ func (x *StartRequest) GetReason() string {
 func (x *StartRequest) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *StartRequest) GetCloseConnections() bool {
+	if x != nil {
+		return x.CloseConnections
 	}
 	return false
 }
@@ -670,7 +679,7 @@ const file_federator_evacuation_v1_evacuation_proto_rawDesc = "" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x18\n" +
-	"\aservice\x18\x04 \x01(\tR\aservice\"\xa5\x02\n" +
+	"\aservice\x18\x04 \x01(\tR\aservice\"\xd2\x02\n" +
 	"\fStartRequest\x124\n" +
 	"\x05scope\x18\x01 \x01(\v2\x1e.federator.evacuation.v1.ScopeR\x05scope\x12\x18\n" +
 	"\apercent\x18\x02 \x01(\rR\apercent\x125\n" +
@@ -678,7 +687,8 @@ const file_federator_evacuation_v1_evacuation_proto_rawDesc = "" +
 	"\x04ramp\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04ramp\x121\n" +
 	"\x06return\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06return\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05force\x18\a \x01(\bR\x05force\"J\n" +
+	"\x05force\x18\a \x01(\bR\x05force\x12+\n" +
+	"\x11close_connections\x18\b \x01(\bR\x10closeConnections\"J\n" +
 	"\fPlanResponse\x12\x12\n" +
 	"\x04plan\x18\x01 \x01(\fR\x04plan\x12&\n" +
 	"\x0fnot_followed_by\x18\x02 \x03(\tR\rnotFollowedBy\"H\n" +

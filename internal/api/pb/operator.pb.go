@@ -3623,12 +3623,19 @@ type EvacuationInfo struct {
 	Scope *EvacuationScope `protobuf:"bytes,10,opt,name=scope,proto3" json:"scope,omitempty"`
 	// The regions whose clients may not follow it, each with the reason.
 	NotFollowedBy []string `protobuf:"bytes,11,rep,name=not_followed_by,json=notFollowedBy,proto3" json:"not_followed_by,omitempty"`
-	// What xDS clients still send to the scope. Only the service Evacuations sets them.
+	// What still reaches the scope. They are unset if that is unknown, and lower bounds if "unmeasured" has entries.
 	RequestsPerSecond *float64 `protobuf:"fixed64,12,opt,name=requests_per_second,json=requestsPerSecond,proto3,oneof" json:"requests_per_second,omitempty"`
 	// Requests in progress, and open TCP connections.
 	Open *float64 `protobuf:"fixed64,13,opt,name=open,proto3,oneof" json:"open,omitempty"`
 	// True if every service ignores it, or if its region or cluster does not exist.
-	MovesNothing  bool `protobuf:"varint,14,opt,name=moves_nothing,json=movesNothing,proto3" json:"moves_nothing,omitempty"`
+	MovesNothing bool `protobuf:"varint,14,opt,name=moves_nothing,json=movesNothing,proto3" json:"moves_nothing,omitempty"`
+	// Machines close the kept connections of all services.
+	CloseConnections bool `protobuf:"varint,15,opt,name=close_connections,json=closeConnections,proto3" json:"close_connections,omitempty"`
+	// Who still calls the scope, which of its traffic nothing measures, and what would move the callers, one sentence each.
+	// Only the service Evacuations sets them.
+	StillCalling  []string `protobuf:"bytes,16,rep,name=still_calling,json=stillCalling,proto3" json:"still_calling,omitempty"`
+	Unmeasured    []string `protobuf:"bytes,17,rep,name=unmeasured,proto3" json:"unmeasured,omitempty"`
+	Advice        []string `protobuf:"bytes,18,rep,name=advice,proto3" json:"advice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3759,6 +3766,34 @@ func (x *EvacuationInfo) GetMovesNothing() bool {
 		return x.MovesNothing
 	}
 	return false
+}
+
+func (x *EvacuationInfo) GetCloseConnections() bool {
+	if x != nil {
+		return x.CloseConnections
+	}
+	return false
+}
+
+func (x *EvacuationInfo) GetStillCalling() []string {
+	if x != nil {
+		return x.StillCalling
+	}
+	return nil
+}
+
+func (x *EvacuationInfo) GetUnmeasured() []string {
+	if x != nil {
+		return x.Unmeasured
+	}
+	return nil
+}
+
+func (x *EvacuationInfo) GetAdvice() []string {
+	if x != nil {
+		return x.Advice
+	}
+	return nil
 }
 
 // EvacuationScope is what an evacuation takes from its region.
@@ -4290,7 +4325,9 @@ type DrillInfo struct {
 	SharePercent uint32         `protobuf:"varint,22,opt,name=share_percent,json=sharePercent,proto3" json:"share_percent,omitempty"`
 	Ballots      []*DrillBallot `protobuf:"bytes,23,rep,name=ballots,proto3" json:"ballots,omitempty"`
 	// For which services resolution sets it aside, and why.
-	Ignored       string `protobuf:"bytes,24,opt,name=ignored,proto3" json:"ignored,omitempty"`
+	Ignored string `protobuf:"bytes,24,opt,name=ignored,proto3" json:"ignored,omitempty"`
+	// That of its report: passed, failed or unproven. It is set when the drill has ended, except in a status.
+	Verdict       string `protobuf:"bytes,25,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4489,6 +4526,13 @@ func (x *DrillInfo) GetBallots() []*DrillBallot {
 func (x *DrillInfo) GetIgnored() string {
 	if x != nil {
 		return x.Ignored
+	}
+	return ""
+}
+
+func (x *DrillInfo) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
 	}
 	return ""
 }
@@ -8857,7 +8901,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\aallowed\x18\x04 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06naming\x18\x05 \x03(\tR\x06naming\x12\x1a\n" +
 	"\ballowing\x18\x06 \x03(\tR\ballowing\x12\x1a\n" +
-	"\bexported\x18\a \x01(\bR\bexported\"\xe9\x04\n" +
+	"\bexported\x18\a \x01(\bR\bexported\"\xf3\x05\n" +
 	"\x0eEvacuationInfo\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x125\n" +
@@ -8873,7 +8917,13 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x0fnot_followed_by\x18\v \x03(\tR\rnotFollowedBy\x123\n" +
 	"\x13requests_per_second\x18\f \x01(\x01H\x00R\x11requestsPerSecond\x88\x01\x01\x12\x17\n" +
 	"\x04open\x18\r \x01(\x01H\x01R\x04open\x88\x01\x01\x12#\n" +
-	"\rmoves_nothing\x18\x0e \x01(\bR\fmovesNothingB\x16\n" +
+	"\rmoves_nothing\x18\x0e \x01(\bR\fmovesNothing\x12+\n" +
+	"\x11close_connections\x18\x0f \x01(\bR\x10closeConnections\x12#\n" +
+	"\rstill_calling\x18\x10 \x03(\tR\fstillCalling\x12\x1e\n" +
+	"\n" +
+	"unmeasured\x18\x11 \x03(\tR\n" +
+	"unmeasured\x12\x16\n" +
+	"\x06advice\x18\x12 \x03(\tR\x06adviceB\x16\n" +
 	"\x14_requests_per_secondB\a\n" +
 	"\x05_open\"\xdb\x01\n" +
 	"\x0fEvacuationScope\x12\x12\n" +
@@ -8903,7 +8953,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x06drills\x18\x01 \x03(\v2\x17.federator.v1.DrillInfoR\x06drills\x12\x1b\n" +
 	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"!\n" +
 	"\x0fGetDrillRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xe3\x06\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xfd\x06\n" +
 	"\tDrillInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -8929,7 +8979,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\tremaining\x18\x15 \x01(\v2\x19.google.protobuf.DurationR\tremaining\x12#\n" +
 	"\rshare_percent\x18\x16 \x01(\rR\fsharePercent\x123\n" +
 	"\aballots\x18\x17 \x03(\v2\x19.federator.v1.DrillBallotR\aballots\x12\x18\n" +
-	"\aignored\x18\x18 \x01(\tR\aignored\"\xfb\x01\n" +
+	"\aignored\x18\x18 \x01(\tR\aignored\x12\x18\n" +
+	"\averdict\x18\x19 \x01(\tR\averdict\"\xfb\x01\n" +
 	"\vDrillBallot\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04vote\x18\x02 \x01(\tR\x04vote\x12\x16\n" +

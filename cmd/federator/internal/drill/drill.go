@@ -106,7 +106,7 @@ func (a *app) drillPlanCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "plan --evacuate REGION[/ZONE]", Short: "Show where traffic would go and what would break",
 		Args:    usage.Args(cobra.NoArgs),
-		Long:    "Show where traffic would go during a drill, and what would break. Nothing is changed.\nThe exit code is 3 unless the plan is SAFE.",
+		Long:    "Show where traffic would go during a drill, and what would break. Nothing is changed.\nThe exit code is 3 unless the plan has passed.",
 		Example: "  federator drill plan --evacuate us-west\n  federator drill plan --evacuate us-west/a --service shop/checkout",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := scope.drill()
@@ -136,7 +136,7 @@ func (a *app) drillPlanCmd() *cobra.Command {
 	scope.add(cmd)
 	cmd.Flags().DurationVar(&hold, "hold", defaultHold, "how long traffic would stay away, which a DNS provider must be able to follow")
 	probing.add(cmd)
-	cmd.Flags().BoolVar(&strict, "strict", true, "if false, exit with 0 also if the plan is UNKNOWN")
+	cmd.Flags().BoolVar(&strict, "strict", true, "if false, exit with 0 also if the plan is unproven")
 	return cmd
 }
 
@@ -242,13 +242,13 @@ func printFindings(p *output.Printer, plan *drill.Plan) {
 	}
 	switch unsafe := plan.Unsafe(); {
 	case len(unsafe) > 0:
-		p.Line("UNSAFE: %d finding(s) block the drill; --force starts it anyway, and is recorded in the audit trail", len(unsafe))
+		p.Line("FAILED: %d finding(s) block the drill; --force starts it anyway, and is recorded in the audit trail", len(unsafe))
 	case slices.ContainsFunc(plan.Findings, func(f drill.Finding) bool { return f.Code == drill.FewEndpoints }):
-		p.Line("RISKY: nothing blocks the drill, but the remaining endpoints may be too few")
+		p.Line("UNPROVEN: nothing blocks the drill, but the remaining endpoints may be too few")
 	case plan.Verdict == drill.PlanSafe:
-		p.Line("SAFE: nothing blocks the drill")
+		p.Line("PASSED: nothing blocks the drill")
 	default:
-		p.Line("UNKNOWN: nothing blocks the drill, but an overload cannot be ruled out")
+		p.Line("UNPROVEN: nothing blocks the drill, but an overload cannot be ruled out")
 	}
 	p.Line("assumptions: %s", strings.Join(plan.Assumptions, "; "))
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -28,11 +29,14 @@ import (
 // planTimeout is how long an evacuation waits for its plan, which it only prints.
 const planTimeout = time.Second
 
+const closeConnectionsUsage = "make machines close kept connections between two calls; that ends an open transaction"
+
 type evacuateFlags struct {
 	cluster, service, reason         string
 	percent                          uint32
 	duration, ramp, returnTime       time.Duration
 	stop, force, dryRun, strict, yes bool
+	closeConnections                 bool
 	probing                          probe
 }
 
@@ -47,7 +51,7 @@ An evacuation needs no vote, and you can start it from any working region. It is
 the audit trail, and ends automatically. Repeat the command to change or extend it.
 To weaken or end the evacuation of another operator, you must confirm that, or pass --yes.
 
-Without REGION, the command lists the evacuations, and the traffic that still reaches them.
+Without REGION, the command lists the evacuations, and who still calls their scopes.
 
 A service stays if the evacuation would violate a safety rule of its policy, unless you pass
 --force. A service with no other endpoints always stays. If a service stays, the exit code
@@ -91,14 +95,15 @@ is 3, and the evacuation is in effect for the others.`,
 	flags.Uint32Var(&f.percent, "percent", 100, "the share of the traffic to move, 1 to 100")
 	flags.DurationVar(&f.ramp, "ramp", 0, "move the traffic away gradually, over this time")
 	flags.DurationVar(&f.returnTime, "return", 0, "move the traffic back gradually, over this time; also with --stop")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "only show where the traffic would go; the exit code is 3 unless that is SAFE")
-	flags.BoolVar(&f.strict, "strict", true, "if false, exit with 0 also if a service stays, or if the result of --dry-run is UNKNOWN")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show where the traffic would go; the exit code is 3 unless that plan passes")
+	flags.BoolVar(&f.strict, "strict", true, "if false, exit with 0 also if a service stays, or if the result of --dry-run is unproven")
 	flags.BoolVar(&f.yes, "yes", false, "weaken or end the evacuation of another operator without asking")
 	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail")
 	flags.BoolVar(&f.stop, "stop", false, "end the evacuation now")
 	flags.BoolVar(&f.force, "force", false, "ignore the policies' safety rules; recorded in the audit trail")
+	flags.BoolVar(&f.closeConnections, "close-connections", false, closeConnectionsUsage)
 	f.probing.add(cmd)
-	for _, name := range []string{"probe", "for", "force", "percent", "ramp", "dry-run"} {
+	for _, name := range []string{"probe", "for", "force", "percent", "ramp", "dry-run", "close-connections"} {
 		usage.Exclusive(cmd, name, "stop")
 	}
 	return cmd
@@ -129,13 +134,14 @@ func scopeMessage(s catalog.Scope) *evacuationpb.Scope {
 
 func (f *evacuateFlags) request(scope catalog.Scope) *evacuationpb.StartRequest {
 	return &evacuationpb.StartRequest{
-		Scope:    scopeMessage(scope),
-		Percent:  f.percent,
-		Duration: durationpb.New(f.duration),
-		Ramp:     durationpb.New(f.ramp),
-		Return:   durationpb.New(f.returnTime),
-		Reason:   f.reason,
-		Force:    f.force,
+		Scope:            scopeMessage(scope),
+		Percent:          f.percent,
+		Duration:         durationpb.New(f.duration),
+		Ramp:             durationpb.New(f.ramp),
+		Return:           durationpb.New(f.returnTime),
+		Reason:           f.reason,
+		Force:            f.force,
+		CloseConnections: f.closeConnections,
 	}
 }
 
@@ -239,11 +245,11 @@ func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsCli
 			p.Line("assumptions: %s", strings.Join(plan.Assumptions, "; "))
 			switch {
 			case len(unsafe) > 0:
-				p.Line("UNSAFE: see the findings; they would not stop the evacuation. This was a dry run, and nothing has changed")
+				p.Line("FAILED: see the findings; they would not stop the evacuation. This was a dry run, and nothing has changed")
 			case plan.Verdict == drill.PlanSafe:
-				p.Line("SAFE: this was a dry run, and nothing has changed")
+				p.Line("PASSED: this was a dry run, and nothing has changed")
 			default:
-				p.Line("UNKNOWN: an overload cannot be ruled out. This was a dry run, and nothing has changed")
+				p.Line("UNPROVEN: an overload cannot be ruled out. This was a dry run, and nothing has changed")
 			}
 		})
 	}
@@ -259,7 +265,7 @@ func printEvacuationPlan(p *output.Printer, plan *drill.Plan) {
 	for _, f := range plan.Findings {
 		heading := "WARNING"
 		if f.Severity == drill.Blocks {
-			heading = "UNSAFE"
+			heading = "ERROR"
 		}
 		printFinding(p, heading, f)
 	}
@@ -288,7 +294,7 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 	}
 	return a.Print(r, func(p *output.Printer) {
 		all := slices.Concat(r.GetEvacuations(), r.GetScopedEvacuations())
-		ShowEvacuations(p, all)
+		showEvacuations(p, all, true)
 		if len(all) == 0 {
 			return
 		}
@@ -302,9 +308,15 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 		if missing := r.GetUnmeasuredRegions(); len(missing) > 0 {
 			p.Line("warning: the traffic from %s is not counted, because no reports arrive from there", strings.Join(missing, ", "))
 		}
-		p.Line("REQ/S and OPEN (requests and TCP connections) are what sidecars, gateways and gRPC clients sent there in the last 10 s.")
-		p.Line("DNS and kube-proxy clients are not counted, nor are calls to a cluster's own Kubernetes Service,")
-		p.Line("which move only if its name is kept in the full form.")
+		for _, e := range all {
+			for _, text := range e.GetStillCalling() {
+				p.Line("%s", text)
+			}
+			for _, text := range slices.Concat(e.GetAdvice(), e.GetUnmeasured()) {
+				p.Line("note: %s", text)
+			}
+		}
+		p.Line("SHARE is the part of the answers that leads elsewhere. REQ/S and OPEN are what still arrives; + means at least.")
 	})
 }
 
@@ -327,18 +339,21 @@ func warnOfRegions(p *output.Printer, notFollowedBy []string) {
 }
 
 func noteWhatStays(p *output.Printer, scope catalog.Scope) {
-	stays := "open connections, and calls to a cluster's own Kubernetes Service"
+	stays := "kept connections that no machine is asked to close, and calls to a cluster's own Kubernetes Service"
 	if scope.Zone != "" && scope.Service == (catalog.ServiceName{}) {
-		stays = "open connections, calls to a cluster's own Kubernetes Service, and the public addresses of gateways, which have no zone"
+		stays += "; nor the public addresses of gateways, which have no zone"
 	}
 	p.Line("not moved: %s", stays)
 	p.Line("a kept name moves only in its full form; in the overflow form, its calls stay with the cluster's ready pods")
 }
 
-// ShowEvacuations prints a table of evacuations. It has the columns for shares and for traffic only if some row needs them.
+// ShowEvacuations prints a table of evacuations. It has the column for shares only if some row needs it.
 func ShowEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo) {
+	showEvacuations(p, evacuations, false)
+}
+
+func showEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo, hasTraffic bool) {
 	hasShares := slices.ContainsFunc(evacuations, func(e *pb.EvacuationInfo) bool { return e.GetScope() != nil || e.GetMovesNothing() })
-	hasTraffic := slices.ContainsFunc(evacuations, func(e *pb.EvacuationInfo) bool { return e.RequestsPerSecond != nil })
 	row := func(scope, share, requests, open string, rest ...any) {
 		cells := []any{scope}
 		if hasShares {
@@ -349,13 +364,17 @@ func ShowEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo) {
 		}
 		p.Row(append(cells, rest...)...)
 	}
-	row("EVACUATED", "MOVED", "REQ/S", "OPEN", "STARTED", "UNTIL", "REMAINING", "BY", "REASON", "FORCED", "IGNORED")
+	row("EVACUATED", "SHARE", "REQ/S", "OPEN", "STARTED", "UNTIL", "REMAINING", "BY", "REASON", "FORCED", "IGNORED")
 	for _, e := range evacuations {
 		by := e.GetMeta().GetActor()
 		if object := e.GetScope().GetKubernetesObject(); object != "" {
 			by = catalog.FromKubernetes + object
 		}
-		row(evacuation.ScopeOf(e).String(), movedLabel(e), formatTraffic(e.GetRequestsPerSecond()), formatTraffic(e.GetOpen()),
+		requests := formatTraffic(e.RequestsPerSecond)
+		if e.RequestsPerSecond != nil && len(e.GetUnmeasured()) > 0 {
+			requests += "+"
+		}
+		row(evacuation.ScopeOf(e).String(), movedLabel(e), requests, formatTraffic(e.Open),
 			output.Time(e.GetStarted()), output.Time(e.GetUntil()), output.Rounded(e.GetRemaining()), by,
 			output.Remark(e.GetReason()), output.Yes(e.GetForced()), output.Remark(e.GetIgnored()))
 	}
@@ -386,9 +405,12 @@ func shareLabel(s *pb.EvacuationScope) string {
 }
 
 // formatTraffic formats an amount of traffic without rounding a small amount down to 0.
-func formatTraffic(amount float64) string {
-	if amount > 0 && amount < 10 {
-		return fmt.Sprintf("%.1f", max(amount, 0.1))
+func formatTraffic(amount *float64) string {
+	switch {
+	case amount == nil:
+		return "unknown"
+	case *amount < 10 && *amount != math.Trunc(*amount):
+		return fmt.Sprintf("%.1f", max(*amount, 0.1))
 	}
-	return fmt.Sprintf("%.0f", amount)
+	return fmt.Sprintf("%.0f", *amount)
 }

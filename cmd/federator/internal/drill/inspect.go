@@ -26,7 +26,7 @@ func (a *app) drillListCmd() *cobra.Command {
 
 // ShowDrills prints a table of drills.
 func ShowDrills(p *output.Printer, drills []*pb.DrillInfo) {
-	p.Heading("DRILL", "KIND", "SCOPE", "STATE", "PHASE", "ELAPSED", "REMAINING", "STARTED", "BY", "OUTCOME")
+	p.Heading("DRILL", "KIND", "SCOPE", "STATE", "PHASE", "ELAPSED", "REMAINING", "STARTED", "BY", "VERDICT", "OUTCOME")
 	for _, d := range drills {
 		by := d.GetActor()
 		if d.GetSchedule() != "" {
@@ -37,7 +37,8 @@ func ShowDrills(p *output.Printer, drills []*pb.DrillInfo) {
 			outcome = outcomeText(d)
 		}
 		p.Row(d.GetId(), d.GetKind(), d.GetScope(), d.GetState(), d.GetPhase(),
-			output.Rounded(d.GetElapsed()), output.Rounded(d.GetRemaining()), output.Time(d.GetCreated()), by, output.Remark(outcome))
+			output.Rounded(d.GetElapsed()), output.Rounded(d.GetRemaining()), output.Time(d.GetCreated()), by,
+			d.GetVerdict(), output.Remark(outcome))
 	}
 }
 
@@ -66,6 +67,7 @@ func showDrill(p *output.Printer, d *pb.DrillInfo) {
 		output.Rounded(d.GetReturn()), cmp.Or(output.Rounded(d.GetObjective()), "none"))
 	if d.GetOutcome() != "" {
 		p.Line("ended\t%s", outcomeText(d))
+		p.Line("verdict\t%s; for details: federator drill report %s", cmp.Or(d.GetVerdict(), "unknown"), d.GetId())
 	} else {
 		effect := fmt.Sprintf("%d %% of traffic moved away", d.GetSharePercent())
 		if d.GetKind() == string(catalog.DrillFault) {

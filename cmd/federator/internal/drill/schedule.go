@@ -5,9 +5,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/internal/api/pb"
 )
 
@@ -29,7 +31,7 @@ func (a *app) scheduleListCmd() *cobra.Command {
 				if s.GetSuspended() {
 					next = "suspended"
 				}
-				p.Row(s.GetName(), s.GetScope(), s.GetRegion(), next, s.GetLastDrill(), s.GetLastOutcome())
+				p.Row(s.GetName(), s.GetScope(), s.GetRegion(), next, s.GetLastDrill(), drill.OutcomeText(catalog.DrillOutcome(s.GetLastOutcome())))
 			}
 		})
 }

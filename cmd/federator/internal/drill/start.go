@@ -25,13 +25,13 @@ const (
 
 type startFlags struct {
 	scopeFlags
-	id, reason             string
-	ramp, hold, returnTime time.Duration
-	objective, watchAfter  time.Duration
-	alarms                 func() ([]catalog.Alarm, error)
-	errorIncrease          float64
-	calls                  catalog.CallBudget
-	force                  bool
+	id, reason              string
+	ramp, hold, returnTime  time.Duration
+	objective, watchAfter   time.Duration
+	alarms                  func() ([]catalog.Alarm, error)
+	errorIncrease           float64
+	calls                   catalog.CallBudget
+	force, closeConnections bool
 }
 
 func (a *app) drillStartCmd() *cobra.Command {
@@ -91,6 +91,7 @@ func (f *startFlags) add(cmd *cobra.Command) {
 	flags.Int32Var(&f.calls.MaxLatencyIncreasePercent, "max-latency-increase-percent", calljudge.DefaultLatencyIncrease,
 		"by how much a call may exceed the earlier 99th percentile of latency before it is slow")
 	flags.BoolVar(&f.calls.RecordOnly, "record-only", false, "list worse calls in the report, but neither abort nor fail the drill")
+	flags.BoolVar(&f.closeConnections, "close-connections", false, closeConnectionsUsage)
 	f.alarms = AddAlarmFlags(cmd)
 	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail and the report")
 	flags.BoolVar(&f.force, "force", false, "start even if the plan is unsafe, and ignore safety rules; recorded in the audit trail")
@@ -122,6 +123,7 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 	d.ID = f.id
 	d.Reason = f.reason
 	d.Forced = f.force
+	d.CloseConnections = f.closeConnections
 	d.Objective = catalog.Duration(f.objective)
 	d.Shape = catalog.Shape{Ramp: catalog.Duration(f.ramp), Hold: catalog.Duration(f.hold), Return: catalog.Duration(f.returnTime)}
 	if d.Alarms, err = f.alarms(); err != nil {

@@ -91,7 +91,7 @@ func (a *app) awaitObjective(ctx context.Context, id string, strict bool, progre
 			for _, reason := range report.Why {
 				progress.printf("  %s", reason)
 			}
-			progress.printf("objective: %s; for details: federator drill report %s", report.Verdict, id)
+			progress.printf("verdict: %s; for details: federator drill report %s", report.Verdict, id)
 			if report.Verdict == drill.Failed || strict && report.Verdict != drill.Passed {
 				return cli.ErrProblems
 			}
@@ -169,8 +169,9 @@ func (p *progressPrinter) update(d *pb.DrillInfo) {
 }
 
 func outcomeText(d *pb.DrillInfo) string {
+	text := drill.OutcomeText(catalog.DrillOutcome(d.GetOutcome()))
 	if d.GetDetail() == "" {
-		return d.GetOutcome()
+		return text
 	}
-	return d.GetOutcome() + ", " + d.GetDetail()
+	return text + ", " + d.GetDetail()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/internal/brief"
@@ -31,9 +32,9 @@ lose its quorum with a cluster. Nothing is changed.
 The places that you name are lost together. As in "federator evacuate", a region that is named
 beside one of its clusters stands only for that cluster.
 
-The result is "unknown" if traffic would move, and a capacity or a part of the demand is not
+The result is "unproven" if traffic would move, and a capacity or a part of the demand is not
 known. The exit code is 3 if a loss would overload or break a service, if a result is
-unknown, or if something is down already.`,
+unproven, or if something is down already.`,
 		Example: `  federator what-if
   federator what-if --factor 3
   federator what-if us-west
@@ -72,7 +73,7 @@ unknown, or if something is down already.`,
 	cmd.Flags().StringSliceVar(&request.Clusters, "cluster", nil, "a cluster that is lost; repeatable")
 	probing.add(cmd)
 	cmd.Flags().Float64Var(&request.Factor, "factor", 1, "multiply all demand by this, to ask about a peak")
-	cmd.Flags().BoolVar(&strict, "strict", true, "if false, exit with 0 also if a result is unknown, or something is down already")
+	cmd.Flags().BoolVar(&strict, "strict", true, "if false, exit with 0 also if a result is unproven, or something is down already")
 	return cmd
 }
 
@@ -103,9 +104,9 @@ func describeResult(l *whatifpb.Loss) string {
 	case l.GetAlreadyDown():
 		return "already down"
 	case len(l.GetQuorumLosses()) == 0:
-		return l.GetVerdict()
+		return verdictText(l)
 	case l.GetVerdict() != whatif.OK:
-		return l.GetVerdict() + ", no quorum"
+		return verdictText(l) + ", no quorum"
 	}
 	return "no quorum"
 }
@@ -234,4 +235,15 @@ func printQuorumLosses(p *output.Printer, l *whatifpb.Loss) {
 		p.Line("    continues:  %s", q.GetContinues())
 		p.Line("    do:         %s", q.GetCures())
 	}
+}
+
+// verdictText uses the three words of plans and reports, and adds the cause of a failure.
+func verdictText(l *whatifpb.Loss) string {
+	switch l.GetVerdict() {
+	case whatif.OK:
+		return string(drill.Passed)
+	case whatif.Unknown:
+		return string(drill.Unproven)
+	}
+	return string(drill.Failed) + ": " + l.GetVerdict()
 }

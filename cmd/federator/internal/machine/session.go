@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/internal/host/systemd"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/callers"
 	"github.com/federator/federator/machine/definition"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/machine/program"
@@ -27,8 +28,8 @@ const (
 	drainMargin = time.Second
 	// leastCacheTime is how long some caches keep an answer with a shorter TTL. CoreDNS's does by default.
 	leastCacheTime = 5 * time.Second
-	// maxDefaultDrain keeps a long TTL from outlasting a service manager's stop timeout.
-	maxDefaultDrain = 30 * time.Second
+	// maxDefaultDrain covers the 30 s for which a JVM keeps an address, and stays within a service manager's stop timeout.
+	maxDefaultDrain = 40 * time.Second
 	noDrain         = 0
 	// refreshInterval is the least time between two requests for the region's roots.
 	refreshInterval = 2 * time.Hour
@@ -54,9 +55,10 @@ type session struct {
 	// refused gets the reason if the replicas refuse the machine before it has ever been registered.
 	refused chan error
 
-	// start and its goroutine write these without a lock. Call stopChecks before reading the other three.
+	// start and its goroutine write these without a lock. Call stopChecks before reading the others.
 	stopChecks, stopLeases func()
 	leases                 *lease.Client
+	callers                *callers.Monitor
 	registered             bool // an endpoint was registered at some time, so clients may need to move
 
 	// crash is set before withdraw is called, if the program has failed.
@@ -187,13 +189,18 @@ func (s *session) register(ctx, checking context.Context) {
 		}
 	}
 	s.leases = lease.New(lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn, Refresh: s.machine.Refresh})
-	s.stopLeases = inBackground(ctx, func(ctx context.Context) { _ = s.leases.Run(ctx) }) // it ends only with ctx
+	s.callers = callers.NewMonitor(s.leases, s.log)
+	s.stopLeases = inBackground(ctx, func(ctx context.Context) {
+		defer inBackground(ctx, s.callers.Run)()
+		_ = s.leases.Run(ctx) // it ends only with ctx
+	})
 	defer inBackground(checking, s.refreshPins)()
 	config := s.config
 	config.Leases = s.leases
 	config.Scope = s.machine.Scope()
 	config.Log = s.log
 	config.Report = s.report
+	config.Watch = s.callers.Watch
 	r := registrar.New(config)
 	r.Define(s.services)
 	if s.directory != nil {
@@ -252,7 +259,8 @@ func (s *session) notifyManager() {
 	}
 }
 
-// withdraw ends the registration, and waits for the drain time or until ctx ends. A negative drain selects the default.
+// withdraw ends the registration, and waits for the drain time or until ctx ends. A negative drain selects the default,
+// which goes on while clients still call.
 func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	s.mu.Lock()
 	s.ended = true
@@ -273,7 +281,8 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	defer cancel()
 	// Register an empty list of endpoints, and wait until the replicas confirm it.
 	err := errors.Join(s.leases.Set(nil), s.leases.Wait(limited))
-	if drain < 0 {
+	isDefault := drain < 0
+	if isDefault {
 		status, _ := s.leases.Status()
 		drain = min(max(status.TTL, leastCacheTime)+drainMargin, maxDefaultDrain)
 	}
@@ -286,7 +295,15 @@ func (s *session) withdraw(ctx context.Context, drain time.Duration) {
 	default:
 		s.log.Info("withdrawn", "drain", drain)
 	}
-	wait.For(ctx, drain)
+	if !wait.For(ctx, drain) || !isDefault {
+		return
+	}
+	limited, cancel = context.WithDeadline(ctx, began.Add(maxDefaultDrain))
+	defer cancel()
+	if calling := s.callers.AwaitQuiet(limited); len(calling) > 0 {
+		s.log.Warn("stopping although clients still call; they keep their connections, or do not resolve the name again",
+			"clients", calling[:min(len(calling), 10)])
+	}
 }
 
 // crashes returns what to tell the replicas about the end of the program.

@@ -66,6 +66,8 @@ duration, repeat the command.`,
 	flags := cmd.Flags()
 	flags.StringVar(&spec.Reason, "reason", "", "why, for other operators and the audit log")
 	flags.DurationVar(&duration, "for", 0, "return the endpoints after this time (default: never)")
+	flags.BoolVar(&spec.CloseConnections, "close-connections", false,
+		"make machines close kept connections between two calls; that ends an open transaction")
 	flags.BoolVar(&request.Force, "force", false, "take out even the last healthy endpoint of a service")
 	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks, but change nothing")
 	return cmd

@@ -28,7 +28,7 @@ import (
 func (a *app) topCmd() *cobra.Command {
 	request := &loadpb.TopRequest{Filter: &loadpb.Key{}}
 	var window time.Duration
-	var once, statuses, lookups bool
+	var once, statuses, lookups, connections bool
 	var gateway string
 	cmd := &cobra.Command{
 		Use: "top [NAMESPACE/NAME | NAMESPACE/*]", Short: "Show live request rates, error rates and latencies",
@@ -43,7 +43,8 @@ apart from the errors, and the most frequent causes of both follow the table.
 Callers are named only for the region of the agent. A note says if the figures of a region
 cover less than the window.
 
-DNS and kube-proxy clients report no requests. --lookups shows their DNS lookups instead.`,
+DNS and kube-proxy clients report no requests. --lookups shows their DNS lookups instead,
+and --connections shows who calls the servers that "federator run" and "register" watch.`,
 		Example: `  federator top
   federator top shop/checkout --by version,region
   federator top shop/checkout --by endpoint
@@ -51,10 +52,14 @@ DNS and kube-proxy clients report no requests. --lookups shows their DNS lookups
   federator top shop/checkout --by caller,cause,rule
   federator top shop/checkout --saturation
   federator top --lookups
+  federator top --connections --to us-west
   federator top --gateway shop/edge
   federator top --caller shop/frontend --window 5m --output json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Filter.Service, request.Window = strings.Join(args, ""), durationpb.New(window) // the only argument, or ""
+			if connections {
+				return a.topConnections(cmd, request)
+			}
 			if lookups {
 				return a.topLookups(cmd, request)
 			}
@@ -87,6 +92,7 @@ DNS and kube-proxy clients report no requests. --lookups shows their DNS lookups
 				case once || a.MachineReadable() || !cli.IsTerminal(a.Out) || a.Env("TERM") == "dumb":
 					return a.Print(r, func(p *output.Printer) {
 						view.show(p, r)
+						a.addConnections(cmd.Context(), conn, p, request, r)
 						a.addLookups(cmd.Context(), conn, p, request, r)
 					})
 				}
@@ -105,6 +111,7 @@ DNS and kube-proxy clients report no requests. --lookups shows their DNS lookups
 	flags.BoolVar(&statuses, "statuses", false, "show the share of each status class, in place of the latency")
 	flags.BoolVar(&request.Saturation, "saturation", false, "show open and queued requests, circuit breakers, retries and ejections")
 	flags.BoolVar(&lookups, "lookups", false, "show the DNS lookups of the last minute, in place of requests")
+	flags.BoolVar(&connections, "connections", false, "show the callers that machines see, in place of requests")
 	flags.BoolVar(&once, "once", false, "print one table, also on a terminal")
 	return cmd
 }
@@ -187,6 +194,7 @@ func (a *app) watchTop(ctx context.Context, conn grpc.ClientConnInterface, reque
 			p.Line("Cannot read the load reports, retrying: %s", status.Convert(err).Message())
 		} else {
 			view.show(p, r)
+			a.addConnections(ctx, conn, p, request, r)
 			a.addLookups(ctx, conn, p, request, r)
 		}
 		if err := p.End(); err != nil {

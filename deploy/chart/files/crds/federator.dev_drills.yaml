@@ -376,8 +376,8 @@ spec:
                 - region
                 x-kubernetes-list-type: map
               verdict:
-                description: 'Verdict is that of the report: passed, failed, open
-                  or unproven.'
+                description: 'Verdict is that of the report: passed, failed or unproven.
+                  It is open while the drill runs.'
                 maxLength: 32
                 type: string
             type: object

@@ -8,7 +8,7 @@ import {seconds, sentence, span} from '../format.js';
 import {regionName} from '../health.js';
 import {ago, attempt, badge, card, confirm, empty, facts, failure, heading, loaded, meter, note, notice, readOnlyReason, status, table} from '../widgets.js';
 
-const verdicts = {passed: ['good', 'Passed'], failed: ['bad', 'Failed'], unproven: ['warn', 'Unproven'], open: ['warn', 'Open']};
+const verdicts = {passed: ['good', 'Passed'], failed: ['bad', 'Failed'], unproven: ['warn', 'Unproven']};
 const outcomes = {succeeded: 'idle', stopped: 'idle', interrupted: 'warn'};
 const votes = {granted: 'good', refused: 'bad'};
 
@@ -19,7 +19,7 @@ export function drillState(d, verdict) {
   return verdicts[verdict] ?? [outcomes[d.outcome] ?? 'bad', outcomeOf(d)];
 }
 
-export const outcomeOf = d => d.outcome === 'succeeded' ? 'Ran to its end' : sentence(d.outcome);
+export const outcomeOf = d => ({succeeded: 'Completed', failed: 'Not started'})[d.outcome] ?? sentence(d.outcome);
 
 const find = page => page.topics.operations?.data?.drills.find(d => d.id === page.id);
 

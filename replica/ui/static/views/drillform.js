@@ -11,7 +11,7 @@ const kinds = [['evacuate', 'Evacuate: move traffic away'], ['isolate', 'Isolate
 
 export function drillForm(page) {
   const times = page.connection.session.demo ? {ramp: '10s', hold: '15s', return: '10s'} : {ramp: '2m', hold: '5m', return: '1m'};
-  const form = page.state.drill ??= new Form(page, {kind: 'evacuate', region: page.regions.at(-1).name, ...times, objective: '5s', abort: '503', percent: '10'});
+  const form = page.state.drill ??= new Form(page, {kind: 'evacuate', region: page.regions.at(-1).name, ...times, objective: '5s', close: '', abort: '503', percent: '10'});
   const {kind} = form.values;
   return form.draw(page, {
     title: 'Plan a drill', hint: 'Planning changes nothing',
@@ -24,6 +24,7 @@ export function drillForm(page) {
       kind === 'fault' && form.text('Percent of requests', 'percent', {type: 'number', min: 0, max: 100, step: 'any', required: true}),
       kind !== 'isolate' && form.duration('Ramp', 'ramp'), form.duration('Hold', 'hold'), kind !== 'isolate' && form.duration('Return', 'return'),
       kind === 'evacuate' && form.duration('Objective', 'objective'),
+      kind === 'evacuate' && form.choice('Kept connections', 'close', [['', 'As the policy says'], ['yes', 'Close them']]),
       form.text('Abort if this URL fails', 'alarm', {type: 'url', placeholder: 'no alarm'}), form.text('Reason', 'reason', {placeholder: 'for the audit log'}),
     ],
     makePlan: async () => {
@@ -42,7 +43,7 @@ function specOf(v) {
   if (v.kind === 'isolate') return spec;
   Object.assign(spec.shape, {ramp: v.ramp, return: v.return});
   if (v.service) spec.scope.service = {namespace: v.service.split('/')[0], name: v.service.split('/')[1]};
-  if (v.kind === 'evacuate') return {...spec, objective: v.objective, scope: {...spec.scope, zone: v.zone}};
+  if (v.kind === 'evacuate') return {...spec, objective: v.objective, closeConnections: Boolean(v.close), scope: {...spec.scope, zone: v.zone}};
   const percentage = Number(v.percent);
   spec.fault = {};
   if (v.delay) spec.fault.delay = {fixedDelay: v.delay, percentage};
@@ -61,7 +62,7 @@ function commandOf({forced}, v) {
   }
   const scope = v.zone ? `${v.region}/${v.zone}` : v.region;
   return cli`federator drill start --evacuate ${scope} --service ${v.service} --ramp ${v.ramp} --hold ${v.hold} --return ${v.return}
-    --objective ${v.objective} --alarm-url ${alarm} --reason ${v.reason} --force=${forced}`;
+    --objective ${v.objective} --close-connections=${Boolean(v.close)} --alarm-url ${alarm} --reason ${v.reason} --force=${forced}`;
 }
 
 function showPlan(page, form, plan) {
@@ -72,11 +73,11 @@ function showPlan(page, form, plan) {
     page.update();
   };
   const [tone, title] = {
-    safe: ['good', 'This drill is safe to start'],
-    risky: ['warn', 'This drill can start, but the remaining endpoints may be too few'],
-  }[plan.verdict] ?? ['unknown', 'This drill can start, but its effect is partly unknown'];
+    safe: ['good', 'Passed: this drill is safe to start'],
+    risky: ['warn', 'Unproven: this drill can start, but the remaining endpoints may be too few'],
+  }[plan.verdict] ?? ['unknown', 'Unproven: this drill can start, but its effect is partly unknown'];
   return [
-    unsafe.length ? notice('bad', 'This drill is unsafe', `It concerns ${affected}.`)
+    unsafe.length ? notice('bad', 'Failed: this drill is unsafe', `It concerns ${affected}.`)
       : notice(tone, title, `It affects ${affected}. ${sentence(plan.fault ?? '')}`, ...(plan.unknown ?? []).map(text => `${sentence(text)}.`)),
     (plan.findings ?? []).map(f => notice(f.severity === 'blocks' ? 'bad' : 'warn', `${f.subject}: ${f.found}`, sentence(f.do))),
     (plan.outsideMoves ?? []).map(m => note(`The outside traffic of ${m.service} will move. Its provider needs up to ${m.providerDelay}.`)),

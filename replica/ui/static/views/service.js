@@ -6,6 +6,7 @@ import {count, plural, sentence} from '../format.js';
 import {changeList, endpointStatus, regionName, stateOf} from '../health.js';
 import {badge, card, firstOf, folded, heading, loaded, status, tag} from '../widgets.js';
 import {serviceBanner} from './banner.js';
+import {callersCard, callersTopic} from './callers.js';
 import {endpointLoad, endpointLoadHint, endpointLoadTopic} from './endpointload.js';
 import {flowHeader, flowTopic, flowsOf} from './flows.js';
 import {lookupsCard, lookupsTopic} from './lookups.js';
@@ -25,6 +26,7 @@ export default {
     service: {resolve: {service: page.id, from: page.query.from ?? '', port: page.query.port ?? ''}},
     flows: flowTopic({service: page.id}),
     endpointLoad: endpointLoadTopic(page),
+    callers: callersTopic(page),
     lookups: lookupsTopic(page),
     ...trafficTopics(page),
   }),
@@ -54,6 +56,7 @@ function details(page, service) {
     serviceBanner(page, summary.health),
     trafficSummary(page),
     service.endpoints.length > 0 && endpointCard(page, service),
+    callersCard(page),
     lookupsCard(page),
     trafficDetails(page),
     h('div.columns.even', {class: (page.regions.length > MANY_REGIONS || flows.length === 0) && 'single'},

@@ -14,7 +14,7 @@ const NEARLY_FULL = 90;
 
 // The tone, the label and the rank of each verdict.
 const verdicts = {
-  broken: ['bad', 'Breaks services', 0], overloaded: ['bad', 'Overloads', 1], unknown: ['unknown', 'Unknown', 1], ok: ['good', 'Survivable', 2],
+  broken: ['bad', 'Failed: broken', 0], overloaded: ['bad', 'Failed: overloaded', 1], unknown: ['unknown', 'Unproven', 1], ok: ['good', 'Passed', 2],
 };
 const isHarmful = loss => loss.verdict !== 'ok' && loss.verdict !== 'unknown';
 const unused = ['idle', 'Serves nothing', 3];
@@ -85,7 +85,7 @@ function headline(analysis) {
   }
   if (servicesWithCapacity === 0) return h('div', {id: 'verdict'}, notice('unknown', 'No single loss breaks a service, but no capacity is declared', ...text));
   if (losses.some(loss => loss.verdict === 'unknown')) {
-    return h('div', {id: 'verdict'}, notice('unknown', 'Unknown: no single loss is known to do harm, but that is not proven', 'The reasons are at the end of this page.', ...text));
+    return h('div', {id: 'verdict'}, notice('unknown', 'Unproven: no single loss is known to do harm, but some evidence is missing', 'The reasons are at the end of this page.', ...text));
   }
   return h('div', {id: 'verdict'}, notice('good', `Yes: you can lose any one ${losses.some(isRegion) ? 'region or zone' : 'zone'}`, ...text));
 }

@@ -1,0 +1,101 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+
+	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/telemetry/arrivals"
+)
+
+// topConnections implements "top --connections".
+func (a *app) topConnections(cmd *cobra.Command, request *loadpb.TopRequest) error {
+	for _, flag := range []string{"by", "caller", "gateway", "from", "window", "statuses", "saturation", "lookups"} {
+		if cmd.Flags().Changed(flag) {
+			return usage.Errorf("--connections cannot be combined with --%s", flag)
+		}
+	}
+	if err := validateTop(request); err != nil {
+		return err
+	}
+	return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		list, err := a.askConnections(ctx, conn, request.GetFilter())
+		if err != nil {
+			return err
+		}
+		return a.Print(list, func(p *output.Printer) { showConnections(p, list, arrivals.CallsOf(list.GetEndpoints()...)) })
+	})
+}
+
+func (a *app) askConnections(ctx context.Context, conn grpc.ClientConnInterface, filter *loadpb.Key) (*arrivalspb.ArrivalList, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	return arrivalspb.NewArrivalsClient(conn).List(ctx, &arrivalspb.Selection{Service: filter.GetService(), Region: filter.GetRegion()})
+}
+
+// addConnections follows an empty table of requests with the current callers that machines see.
+func (a *app) addConnections(ctx context.Context, conn grpc.ClientConnInterface, p *output.Printer, request *loadpb.TopRequest, r *loadpb.TopResponse) {
+	const maxShown = 15
+	filter := request.GetFilter()
+	if len(r.GetRows()) > 0 || request.GetSaturation() || filter.GetCaller() != "" || filter.GetClientRegion() != "" {
+		return
+	}
+	list, _ := a.askConnections(ctx, conn, filter) // with --connections, an error is shown
+	calls := slices.DeleteFunc(arrivals.CallsOf(list.GetEndpoints()...), func(c arrivals.Call) bool { return !c.IsActive() && c.Open == 0 })
+	if len(calls) == 0 {
+		return
+	}
+	p.Gap()
+	showConnections(p, list, calls[:min(len(calls), maxShown)])
+	if len(calls) > maxShown {
+		p.Line("To see %d more rows, pass --connections.", len(calls)-maxShown)
+	}
+}
+
+func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []arrivals.Call) {
+	slices.SortFunc(calls, func(a, b arrivals.Call) int {
+		return cmp.Or(cmp.Compare(a.To.Service, b.To.Service), cmp.Compare(a.Address, b.Address), cmp.Compare(a.To.Id, b.To.Id))
+	})
+	switch {
+	case len(list.GetEndpoints()) == 0:
+		p.Line("The callers are unknown, because no machine reports a matching endpoint. Only federator run and register do.")
+	case len(calls) == 0:
+		p.Line("No client has called a matching endpoint of a machine in the last 15 minutes.")
+	default:
+		p.Heading("SERVICE", "CALLER", "ENDPOINT", "REGION", "OPEN", "NEW/S", "BYTES/S", "LAST CALL", "NOTE")
+		for _, c := range calls {
+			note := ""
+			if c.Stays != "" {
+				note = "still calls the withdrawn endpoint, " + c.Stays
+			}
+			p.Row(c.To.Service, c.Who(), c.To.Id, c.To.Region, fmt.Sprint(c.Open), fmt.Sprintf("%.1f", c.ConnectionsPerSecond),
+				fmt.Sprintf("%.0f", c.BytesPerSecond), brief.About(c.Ago().Round(time.Second)).String()+" ago", output.Remark(note))
+		}
+		p.Gap()
+		p.Line("TCP connections, as the servers' machines see them. Pods and listed servers are not shown.")
+	}
+	var notes []string
+	for _, e := range list.GetEndpoints() {
+		if e.Blind != "" {
+			notes = append(notes, fmt.Sprintf("Some callers of %s at %s are unknown: %s.", e.Service, e.Id, e.Blind))
+		} else if e.OmittedCallers > 0 {
+			notes = append(notes, fmt.Sprintf("%s at %s has %d more callers.", e.Service, e.Id, e.OmittedCallers))
+		}
+	}
+	for _, note := range brief.Most(notes, 5) {
+		p.Line("%s", note)
+	}
+	for _, gap := range list.GetGaps() {
+		p.Line("Some callers are unknown: %s.", gap)
+	}
+}

@@ -1,0 +1,155 @@
+package callers
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/machine/lease"
+	"github.com/federator/federator/mesh/sockets"
+)
+
+const (
+	// leastIdle is how long a connection must have been idle after a response.
+	leastIdle = 20 * time.Millisecond
+	// surelyIdle is how long it must have been idle if it is unknown whether a request or a response came last.
+	surelyIdle = 5 * time.Second
+	// spreadOver is the shortest time in which all connections are closed, so that the standby does not get all handshakes at once.
+	spreadOver = 2 * time.Second
+	// closeEvery is the mean time between two attempts, each of which looks at up to maxAttempts connections.
+	closeEvery, maxAttempts = 40 * time.Millisecond, 250
+	// A client that has come back keeps its new connection for half of the time since the closing began, within these limits.
+	minRespite, maxRespite = 3 * time.Second, time.Minute
+)
+
+// closer closes the kept connections of one endpoint, as a server's idle timeout would.
+type closer struct {
+	// orders are the shares that are not yet in effect, because resolvers may still have earlier answers.
+	orders []timedShare
+	share  uint32
+	// began is when the first share took effect, and initial the number of connections then.
+	began   time.Time
+	initial int
+	// queue has the connections to try, the longest idle first. files is nil until the first of them is closed.
+	queue []*connection
+	files map[uint32]sockets.File
+	// err is why the last connection could not be closed.
+	err error
+}
+
+type timedShare struct {
+	from  time.Time
+	share uint32
+}
+
+// follow takes the current order, and the time for which resolvers keep an answer.
+func (c *closer) follow(o lease.Order, ttl time.Duration, now time.Time) {
+	if o.Close == 0 {
+		*c = closer{}
+		return
+	}
+	latest := c.share
+	if n := len(c.orders); n > 0 {
+		latest = c.orders[n-1].share
+	}
+	if o.Close != latest {
+		c.orders = append(c.orders, timedShare{now.Add(ttl), o.Close})
+	}
+}
+
+// plan queues the connections that are old enough. It is called after each list.
+func (c *closer) plan(l *ledger, now time.Time) {
+	c.queue = nil
+	c.files = nil
+	if c.share == 0 {
+		return
+	}
+	respite := min(max(now.Sub(c.began)/2, minRespite), maxRespite)
+	c.queue = slices.DeleteFunc(slices.Collect(maps.Values(l.connections)), func(k *connection) bool {
+		return k.opened.After(c.began) && now.Sub(k.opened) < respite
+	})
+	slices.SortFunc(c.queue, func(a, b *connection) int { return cmp.Compare(b.Idle(), a.Idle()) })
+}
+
+// surplus returns how many connections should be closed by now.
+func (c *closer) surplus(l *ledger, now time.Time) int {
+	for len(c.orders) > 0 && !now.Before(c.orders[0].from) {
+		c.share = c.orders[0].share
+		c.orders = c.orders[1:]
+		if c.began.IsZero() {
+			c.began = now
+			c.initial = len(l.connections)
+			c.plan(l, now)
+		}
+	}
+	if c.share == 0 {
+		return 0
+	}
+	moved := min(float64(c.share)/locality.Unit, now.Sub(c.began).Seconds()/spreadOver.Seconds())
+	return len(l.connections) - int(math.Round(float64(c.initial)*(1-moved)))
+}
+
+// hasWork reports whether [closer.step] may have anything to do before the next list.
+func (c *closer) hasWork() bool { return len(c.orders) > 0 || len(c.queue) > 0 && c.err == nil }
+
+// step closes the connections that are due and between two calls. It returns their number.
+func (c *closer) step(l *ledger, now time.Time) (closed int) {
+	surplus := c.surplus(l, now)
+	for range min(len(c.queue), maxAttempts) {
+		if closed >= surplus {
+			break
+		}
+		next := c.queue[0]
+		c.queue = c.queue[1:]
+		if l.connections[next.ID.Cookie()] == nil { // it has ended, or is ignored now
+			continue
+		}
+		current, err := sockets.Get(next.ID)
+		if err != nil || current.State != sockets.Established {
+			delete(l.connections, next.ID.Cookie())
+			surplus--
+			continue
+		}
+		l.observe(current, time.Now())
+		isDue := isBetweenCalls(next)
+		if isDue && c.files == nil {
+			c.files = sockets.FindFiles()
+			isDue = false // that takes a while, so the connection needs another look
+		}
+		if !isDue {
+			c.queue = append(c.queue, next)
+			continue
+		}
+		if c.err = closeConnection(current, c.files[current.Inode]); c.err == nil {
+			delete(l.connections, next.ID.Cookie())
+			closed++
+		}
+	}
+	return closed
+}
+
+func closeConnection(s sockets.TCP, f sockets.File) error {
+	err := sockets.Shutdown(s, f)
+	if err != nil && sockets.Reset(s.ID) != nil {
+		return fmt.Errorf("the kernel forbids it (%w); start the program with federator run, or give federator CAP_NET_ADMIN", err)
+	}
+	return nil
+}
+
+// isBetweenCalls reports whether the server has spoken last, and the connection has been idle since.
+//
+// The kernel's clock has steps of up to 10 ms, so a request and a response often have the same time. That may be a quick response,
+// or a new request that waits for a slow one. A request that waits gets an acknowledgement of its own, which tells them apart.
+func isBetweenCalls(c *connection) bool {
+	switch {
+	case c.Unread > 0 || c.Unsent > 0 || c.Idle() < leastIdle:
+		return false
+	case c.SinceSent != c.SinceReceived:
+		return c.SinceSent < c.SinceReceived
+	}
+	return c.Idle() >= surelyIdle || c.Idle() > c.AckDelay+leastIdle && c.AcksSent == c.acksBefore
+}

@@ -1,0 +1,210 @@
+package callers
+
+import (
+	"maps"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/ownconn"
+	"github.com/federator/federator/mesh/sockets"
+)
+
+const (
+	// rememberFor is how long a caller without connections is reported.
+	rememberFor = 15 * time.Minute
+	// maxPeers limits the callers of one endpoint. A new one replaces those that have been idle for longest.
+	maxPeers = 2048
+	// rateWindow is the time constant of the averages.
+	rateWindow = 10 * time.Second
+	// farewellBytes is the most that a client sends to end an idle connection, such as a TLS alert. That is no call.
+	farewellBytes = 100
+	// sameMoment is how far apart two uses must be to have a pause between them.
+	sameMoment = 500 * time.Millisecond
+)
+
+// ledger has the connections and the callers of one endpoint.
+type ledger struct {
+	connections map[uint64]*connection // by cookie
+	peers       map[netip.Addr]*peer
+	// ignored are the networks whose calls do not count.
+	ignored []netip.Prefix
+	// excused is how many short connections from the machine itself may still be those of check commands.
+	excused float64
+}
+
+type connection struct {
+	sockets.TCP
+	// opened is when it was first known to exist, and seen when it was last listed.
+	opened, seen time.Time
+	// acksBefore is [sockets.TCP.AcksSent] at the last look before its latest data.
+	acksBefore uint32
+}
+
+type peer struct {
+	// used is when data last moved, and opened when the youngest connection of that moment began.
+	used, opened time.Time
+	// pauses are the latest gaps between its uses.
+	pauses             [8]time.Duration
+	bytes, connections average
+}
+
+// average is a rate per second that decays exponentially.
+type average struct {
+	rate float64
+	at   time.Time
+}
+
+func (a average) get(now time.Time) float64 {
+	return a.rate * math.Exp(-max(0, now.Sub(a.at)).Seconds()/rateWindow.Seconds())
+}
+
+func (a *average) add(amount uint64, now time.Time) {
+	*a = average{a.get(now) + float64(amount)/rateWindow.Seconds(), now}
+}
+
+func newLedger() *ledger {
+	return &ledger{connections: map[uint64]*connection{}, peers: map[netip.Addr]*peer{}}
+}
+
+func (l *ledger) isIgnored(address netip.Addr) bool {
+	return slices.ContainsFunc(l.ignored, func(p netip.Prefix) bool { return p.Contains(address) })
+}
+
+// ignore replaces the networks whose calls do not count.
+func (l *ledger) ignore(networks []netip.Prefix) {
+	if !slices.Equal(networks, l.ignored) {
+		l.ignored = networks
+		maps.DeleteFunc(l.peers, func(address netip.Addr, _ *peer) bool { return l.isIgnored(address) })
+		maps.DeleteFunc(l.connections, func(_ uint64, c *connection) bool { return l.isIgnored(c.Remote.Addr()) })
+	}
+}
+
+// observe takes the current state of a connection. One on which the client has sent nothing is a port check, or not yet a call.
+func (l *ledger) observe(s sockets.TCP, now time.Time) {
+	if !s.HasReceived || ownconn.IsMarked(s.SegmentSize) || l.isIgnored(s.Remote.Addr()) {
+		return
+	}
+	c := l.connections[s.ID.Cookie()]
+	isNew := c == nil
+	if isNew {
+		c = &connection{opened: now.Add(-max(s.SinceReceived, s.SinceSent))}
+		l.connections[s.ID.Cookie()] = c
+	}
+	if s.Received != c.Received {
+		c.acksBefore = c.AcksSent
+	}
+	moved := s.Moved - min(s.Moved, c.Moved)
+	c.TCP = s
+	c.seen = now
+	if moved == 0 && !isNew {
+		return
+	}
+	p := l.peer(s.Remote.Addr())
+	p.use(now.Add(-s.Idle()), c.opened)
+	p.bytes.add(moved, now)
+	if isNew {
+		p.connections.add(1, now)
+	}
+}
+
+// end takes the last state of a connection.
+func (l *ledger) end(s sockets.TCP, now time.Time) {
+	known := l.connections[s.ID.Cookie()]
+	switch {
+	case known != nil && s.Received <= known.Received+farewellBytes:
+	case known == nil && s.Idle() > sampleEvery: // the last list lacked it, because it was being closed
+	case known == nil && s.Remote.Addr() == s.Local.Addr() && l.excused >= 1 && !ownconn.IsMarked(s.SegmentSize):
+		l.excused--
+	default:
+		l.observe(s, now)
+	}
+	delete(l.connections, s.ID.Cookie())
+}
+
+func (l *ledger) peer(address netip.Addr) *peer {
+	if l.peers[address] == nil {
+		if len(l.peers) >= maxPeers {
+			for _, idle := range l.recentFirst()[maxPeers/2:] {
+				delete(l.peers, idle)
+			}
+		}
+		l.peers[address] = &peer{}
+	}
+	return l.peers[address]
+}
+
+func (p *peer) use(at, opened time.Time) {
+	switch gap := at.Sub(p.used); {
+	case p.used.IsZero():
+		p.opened = opened
+	case gap > sameMoment:
+		copy(p.pauses[1:], p.pauses[:])
+		p.pauses[0] = gap
+		p.opened = opened
+	case gap > -sameMoment && opened.After(p.opened):
+		p.opened = opened
+	}
+	if at.After(p.used) {
+		p.used = at
+	}
+}
+
+func (p *peer) pause() time.Duration { return slices.Max(p.pauses[:]) }
+
+func (l *ledger) recentFirst() []netip.Addr {
+	return slices.SortedFunc(maps.Keys(l.peers), func(a, b netip.Addr) int { return l.peers[b].used.Compare(l.peers[a].used) })
+}
+
+// forget drops the connections that were not listed since a time, and the callers that have left long ago.
+func (l *ledger) forget(listed time.Time) {
+	maps.DeleteFunc(l.connections, func(_ uint64, c *connection) bool { return c.seen.Before(listed) })
+	open := l.open()
+	maps.DeleteFunc(l.peers, func(address netip.Addr, p *peer) bool { return open[address] == 0 && listed.Sub(p.used) > rememberFor })
+}
+
+func (l *ledger) open() map[netip.Addr]uint32 {
+	open := map[netip.Addr]uint32{}
+	for _, c := range l.connections {
+		open[c.Remote.Addr()]++
+	}
+	return open
+}
+
+// report returns up to limit callers.
+func (l *ledger) report(limit int, now time.Time) *arrivalspb.Endpoint {
+	recent, open := l.recentFirst(), l.open()
+	out := &arrivalspb.Endpoint{Open: uint32(len(l.connections)), OmittedCallers: uint32(max(0, len(recent)-limit))}
+	for _, address := range recent[:min(len(recent), limit)] {
+		p := l.peers[address]
+		out.Callers = append(out.Callers, &arrivalspb.Caller{
+			Address:              address.String(),
+			Open:                 open[address],
+			Idle:                 durationpb.New(max(0, now.Sub(p.used))),
+			Pause:                durationpb.New(p.pause()),
+			ConnectionAge:        durationpb.New(max(0, now.Sub(p.opened))),
+			BytesPerSecond:       math.Round(p.bytes.get(now)),
+			ConnectionsPerSecond: math.Round(10*p.connections.get(now)) / 10,
+		})
+	}
+	return out
+}
+
+// stillCalling returns the callers that have not been quiet for longer than their usual pauses.
+func (l *ledger) stillCalling(now time.Time) (addresses []netip.Addr) {
+	const leastQuiet, longestPause = 2 * time.Second, 30 * time.Second
+	for address, p := range l.peers {
+		usual := p.pause()
+		if usual > longestPause { // its cache expires between two calls
+			usual = 0
+		}
+		if now.Sub(p.used) < max(leastQuiet, usual*3/2) {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
+}

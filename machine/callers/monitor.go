@@ -1,0 +1,330 @@
+package callers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/machine/lease"
+	"github.com/federator/federator/mesh/sockets"
+)
+
+const (
+	// The time between two lists grows with the connections, which keeps their cost below 1 % of a core.
+	sampleEvery, perConnection = time.Second, 600 * time.Microsecond
+	// endingsPerSecond limits the short connections that are counted, and endingsBatch those that are read without a pause.
+	endingsPerSecond, endingsBatch = 200, 50
+	// An endpoint is reported after each list while it is withdrawn, and otherwise at these intervals.
+	reportBusyEvery, reportIdleEvery = 5 * time.Second, 30 * time.Second
+	// maxReported limits the callers of one endpoint in a report, and maxInReport those of all.
+	maxReported, maxInReport = 100, 1000
+	// ttlMargin is added to the DNS TTL, for a withdrawal to reach other regions.
+	ttlMargin = time.Second
+)
+
+// Endpoint is one whose callers are watched.
+type Endpoint struct {
+	lease.Registration
+	// BehindNAT is true if the machine does not have the endpoint's address.
+	BehindNAT bool
+	// CommandsPerSecond is how often check commands run. Their connections cannot be marked.
+	CommandsPerSecond float64
+}
+
+// Leases is the part of a [lease.Client] that a monitor uses.
+type Leases interface {
+	Orders() (orders []lease.Order, ttl time.Duration)
+	OrdersChanged() <-chan struct{}
+	SendArrivals(*arrivalspb.ArrivalList)
+}
+
+// Monitor watches the endpoints of one process.
+type Monitor struct {
+	leases Leases
+	log    *slog.Logger
+	wake   chan struct{}
+
+	mu        sync.Mutex
+	endpoints []*watched
+	// listed is when the connections were last listed, and reported when the replica was last told.
+	listed, reported time.Time
+}
+
+type watched struct {
+	Endpoint
+	*ledger
+	closer closer
+	order  lease.Order
+	// withdrawn is since when clients are meant to stay away, or zero.
+	withdrawn time.Time
+	// endsHere is true once a connection to the endpoint was seen to arrive in this network namespace.
+	endsHere bool
+	blind    string
+}
+
+// NewMonitor returns a monitor without endpoints.
+func NewMonitor(leases Leases, log *slog.Logger) *Monitor {
+	return &Monitor{leases: leases, log: log, wake: make(chan struct{}, 1)}
+}
+
+// Watch replaces the endpoints. It leaves out those with a sidecar, all of whose connections come from Envoy.
+func (m *Monitor) Watch(endpoints []Endpoint) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var next []*watched
+	for _, e := range endpoints {
+		w := &watched{ledger: newLedger()}
+		if i := slices.IndexFunc(m.endpoints, func(old *watched) bool { return old.Key() == e.Key() }); i >= 0 {
+			w = m.endpoints[i]
+		}
+		w.Endpoint = e
+		if e.Sidecar == "" {
+			next = append(next, w)
+		}
+	}
+	m.endpoints = next
+	m.reported = time.Time{}
+	wait.Wake(m.wake)
+}
+
+// Run watches until ctx ends.
+func (m *Monitor) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		m.watchPorts(ctx, m.ports())
+	}
+}
+
+func (m *Monitor) ports() (ports []uint16) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, w := range m.endpoints {
+		for _, p := range w.Ports {
+			ports = append(ports, p.Number)
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
+// watchPorts returns when the ports change, or ctx ends.
+func (m *Monitor) watchPorts(ctx context.Context, ports []uint16) {
+	if len(ports) == 0 {
+		select {
+		case <-ctx.Done():
+		case <-m.wake:
+		}
+		return
+	}
+	endings, endingsErr := sockets.WatchEndings(ports)
+	if endingsErr == nil {
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		defer endings.Close()
+		reading.Go(func() { m.readEndings(ctx, endings) })
+	}
+	var due time.Time
+	for ctx.Err() == nil && slices.Equal(ports, m.ports()) {
+		if !time.Now().Before(due) {
+			due = time.Now().Add(m.sample(ctx, ports, endingsErr))
+		}
+		pause := time.Until(due)
+		if m.closeDue() {
+			pause = min(pause, closeEvery/2+rand.N(closeEvery)) // a fixed period could always meet a client's calls
+		}
+		select {
+		case <-ctx.Done():
+		case <-m.wake:
+		case <-m.leases.OrdersChanged():
+			m.followOrders()
+		case <-time.After(pause):
+		}
+	}
+}
+
+func (m *Monitor) readEndings(ctx context.Context, endings *sockets.Endings) {
+	for {
+		began := time.Now()
+		for range endingsBatch {
+			s, err := endings.Next()
+			if err != nil {
+				return
+			}
+			m.mu.Lock()
+			if w := m.endpointOf(s); w != nil {
+				w.end(s, time.Now())
+			}
+			m.mu.Unlock()
+		}
+		wait.For(ctx, endingsBatch*time.Second/endingsPerSecond-time.Since(began))
+	}
+}
+
+// endpointOf returns the endpoint that a connection has reached, or nil. The caller must hold the lock.
+func (m *Monitor) endpointOf(s sockets.TCP) *watched {
+	for _, w := range m.endpoints {
+		if to := s.Local.Addr(); w.hasPort(s.Local.Port()) && (to == w.Address || w.BehindNAT && !to.IsLoopback()) {
+			return w
+		}
+	}
+	return nil
+}
+
+// sample lists the connections, and reports them if that is due. It returns the time until the next list.
+func (m *Monitor) sample(ctx context.Context, ports []uint16, endingsErr error) time.Duration {
+	all, err := sockets.ListServed(ports)
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var listening []uint16
+	for _, s := range all {
+		if s.State == sockets.Listen {
+			listening = append(listening, s.Local.Port())
+		} else if w := m.endpointOf(s); w != nil {
+			w.observe(s, now)
+		}
+	}
+	every := reportIdleEvery
+	for _, w := range m.endpoints {
+		w.forget(now)
+		w.excused = min(w.excused+w.CommandsPerSecond*now.Sub(m.listed).Seconds(), 4*w.CommandsPerSecond+math.Ceil(w.CommandsPerSecond))
+		w.closer.plan(w.ledger, now)
+		w.noteWithdrawal(now)
+		blind := w.whyBlind(ctx, listening, cmp.Or(err, endingsErr))
+		if blind != w.blind || w.order.Share > 0 {
+			every = 0
+		} else if w.isBusy(now) {
+			every = min(every, reportBusyEvery)
+		}
+		w.blind = blind
+	}
+	m.listed = now
+	if now.Sub(m.reported) >= every {
+		m.report(now)
+	}
+	return sampleEvery + time.Duration(len(all))*perConnection
+}
+
+func (w *watched) hasPort(number uint16) bool {
+	return slices.ContainsFunc(w.Ports, func(p catalog.Port) bool { return p.Number == number && p.Protocol == catalog.TCP })
+}
+
+func (w *watched) isBusy(now time.Time) bool {
+	for _, p := range w.peers {
+		if now.Sub(p.used) < reportIdleEvery {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *watched) noteWithdrawal(now time.Time) {
+	if w.order.Share < locality.Unit && w.Health.Available() {
+		w.withdrawn = time.Time{}
+	} else if w.withdrawn.IsZero() {
+		w.withdrawn = now
+	}
+}
+
+// whyBlind returns why some calls to the endpoint cannot be seen, or "".
+func (w *watched) whyBlind(ctx context.Context, listening []uint16, err error) string {
+	if err != nil {
+		return "the kernel does not list the connections: " + err.Error()
+	}
+	for _, p := range w.Ports {
+		if p.Protocol != catalog.TCP {
+			return fmt.Sprintf("port %d uses %s, and only TCP is seen", p.Number, p.Protocol)
+		}
+		if !slices.Contains(listening, p.Number) {
+			return fmt.Sprintf("nothing listens on port %d in the network namespace of federator", p.Number)
+		}
+	}
+	w.endsHere = w.endsHere || w.BehindNAT || len(w.peers) > 0 || sockets.EndsHere(ctx, w.Key().Endpoint)
+	if !w.endsHere {
+		return "the connections do not end in the network namespace of federator; run it inside the program's container"
+	}
+	return ""
+}
+
+func (m *Monitor) report(now time.Time) {
+	m.reported = now
+	list := &arrivalspb.ArrivalList{}
+	for _, w := range m.endpoints {
+		e := w.report(min(maxReported, maxInReport/len(m.endpoints)), now)
+		e.Service = w.Service.String()
+		e.Id = w.Key().Endpoint.String()
+		e.Blind = w.blind
+		e.Closing = w.order.Close > 0
+		if w.closer.err != nil {
+			e.CannotClose = w.closer.err.Error()
+		}
+		if !w.withdrawn.IsZero() {
+			e.Withdrawn = durationpb.New(now.Sub(w.withdrawn))
+		}
+		list.Endpoints = append(list.Endpoints, e)
+	}
+	m.leases.SendArrivals(list)
+}
+
+func (m *Monitor) followOrders() {
+	orders, ttl := m.leases.Orders()
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.reported = time.Time{}
+	for _, w := range m.endpoints {
+		w.order = lease.Order{}
+		if i := slices.IndexFunc(orders, func(o lease.Order) bool { return o.Key == w.Key() }); i >= 0 {
+			w.order = orders[i]
+		}
+		if orders != nil { // a lost connection does not change a policy
+			w.ignore(w.order.Ignored)
+		}
+		w.noteWithdrawal(now)
+		w.closer.follow(w.order, ttl+ttlMargin, now)
+	}
+}
+
+// closeDue closes the connections that are due, and reports whether more may become so before the next list.
+func (m *Monitor) closeDue() (hasWork bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, w := range m.endpoints {
+		hadFailed := w.closer.err != nil
+		if closed := w.closer.step(w.ledger, time.Now()); closed > 0 {
+			m.log.Debug("closed kept connections", "service", w.Service, "connections", closed)
+		}
+		if w.closer.err != nil && !hadFailed {
+			m.log.Warn("could not close a kept connection", "service", w.Service, "error", w.closer.err)
+		}
+		hasWork = hasWork || w.closer.hasWork()
+	}
+	return hasWork
+}
+
+// AwaitQuiet waits until all clients have stopped calling. If ctx ends first, it returns those that have not.
+func (m *Monitor) AwaitQuiet(ctx context.Context) (calling []netip.Addr) {
+	for {
+		m.mu.Lock()
+		calling = nil
+		for _, w := range m.endpoints {
+			calling = append(calling, w.stillCalling(m.listed)...)
+		}
+		m.mu.Unlock()
+		if len(calling) == 0 || !wait.For(ctx, sampleEvery/10) {
+			return calling
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package lease
+
+import (
+	"net/netip"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/wait"
+)
+
+// Order tells a machine how to treat the callers of one endpoint. An endpoint without one is in service.
+type Order struct {
+	Key Key `json:"key"`
+	// Share is the part of its traffic that an evacuation, a drill or maintenance has taken away, in parts per million.
+	Share uint32 `json:"share,omitempty"`
+	// Close is the part of its kept connections that the machine should close, in the same unit.
+	Close uint32 `json:"close,omitempty"`
+	// Ignored are the networks whose connections are neither reported nor closed.
+	Ignored []netip.Prefix `json:"ignored,omitempty"`
+}
+
+// Orders returns those of the connected replica, and the TTL of its DNS answers. They are nil without a connection, so that a
+// machine that is cut off closes nothing.
+func (c *Client) Orders() ([]Order, time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.orders, c.status.TTL
+}
+
+// OrdersChanged wakes one reader when [Client.Orders] may have changed.
+func (c *Client) OrdersChanged() <-chan struct{} { return c.ordersChanged }
+
+func (c *Client) noteOrders(orders []Order) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.orders = orders
+	wait.Wake(c.ordersChanged)
+}
+
+// SendArrivals tells the replica who calls the endpoints. It does not block, and drops the list if no replica takes it now.
+func (c *Client) SendArrivals(list *arrivalspb.ArrivalList) {
+	encoded, err := proto.Marshal(list)
+	if orders, _ := c.Orders(); err != nil || len(encoded) == 0 || orders == nil {
+		return
+	}
+	select {
+	case c.arrivals <- encoded:
+	default:
+	}
+}

@@ -1,0 +1,148 @@
+package sockets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+)
+
+// ListServed returns the listeners and the established connections whose local port is one of some. It needs no privileges.
+func ListServed(ports []uint16) ([]TCP, error) { return listPorts(1<<Established|1<<Listen, ports) }
+
+func listPorts(states uint32, ports []uint16) ([]TCP, error) {
+	// The kernel applies this program of struct inet_diag_bc_op. It rejects a socket by jumping 4 bytes past the end.
+	const atLeast, atMost = 2, 3
+	operation := func(code, yes uint8, no uint16) []byte { return native.AppendUint16([]byte{code, yes}, no) }
+	program := slices.Concat(
+		operation(atLeast, 8, 20), operation(0, 0, slices.Min(ports)),
+		operation(atMost, 8, 12), operation(0, 0, slices.Max(ports)))
+	filter, err := netlink.MarshalAttributes([]netlink.Attribute{{Type: filterAttribute, Data: program}})
+	if err != nil {
+		return nil, err
+	}
+	all, err := list(states, filter)
+	return slices.DeleteFunc(all, func(s TCP) bool { return !slices.Contains(ports, s.Local.Port()) }), err
+}
+
+// Get returns the current state of a socket. It fails if the socket has ended.
+func Get(id ID) (TCP, error) {
+	messages, err := request(unix.SOCK_DIAG_BY_FAMILY, 0, id, listedStates, nil)
+	if err != nil {
+		return TCP{}, err
+	}
+	if len(messages) != 1 {
+		return TCP{}, fmt.Errorf("expected one socket from the kernel, found %d", len(messages))
+	}
+	return parse(messages[0].Data)
+}
+
+// EndsHere reports whether connections to a local address reach a socket of this network namespace. They do not if a rule forwards
+// them to a container. It leaves the handshake unfinished, so that the server's program does not notice.
+func EndsHere(ctx context.Context, to netip.AddrPort) bool {
+	halfOpen := func(_, _ string, socket syscall.RawConn) error {
+		return socket.Control(func(fd uintptr) { // without these options, the program sees a connection that sends nothing
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0)
+			_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+		})
+	}
+	conn, err := (&net.Dialer{Timeout: time.Second, KeepAlive: -1, Control: halfOpen}).DialContext(ctx, "tcp", to.String())
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	found, _ := listPorts(1<<SynReceived|1<<Established, []uint16{to.Port()}) // after an error there is none
+	return slices.ContainsFunc(found, func(s TCP) bool { return s.Remote.String() == conn.LocalAddr().String() })
+}
+
+// Endings has the last state of each connection that ends, however short it was. TIME_WAIT shows only those that the server has
+// closed first.
+type Endings struct{ conn *netlink.Conn }
+
+// WatchEndings subscribes to the connections whose local port is one of some, as "ss --events" does. It needs no privileges.
+func WatchEndings(ports []uint16) (*Endings, error) {
+	const tcp4Group, tcp6Group = 1, 3
+	const localPortOffset = unix.NLMSG_HDRLEN + 4
+	program := []bpf.Instruction{bpf.LoadAbsolute{Off: localPortOffset, Size: 2}}
+	for _, port := range ports {
+		program = append(program, bpf.JumpIf{Val: uint32(port), SkipFalse: 1}, bpf.RetConstant{Val: 1 << 16})
+	}
+	filter, err := bpf.Assemble(append(program, bpf.RetConstant{}))
+	if err != nil {
+		return nil, err
+	}
+	conn, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
+	if err != nil {
+		return nil, err
+	}
+	// A reader that falls behind loses events without an error.
+	err = errors.Join(conn.SetBPF(filter), conn.SetOption(netlink.NoENOBUFS, true), conn.JoinGroup(tcp4Group), conn.JoinGroup(tcp6Group))
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return &Endings{conn}, nil
+}
+
+// Next waits for a connection to end, or for [Endings.Close].
+func (e *Endings) Next() (TCP, error) {
+	messages, err := e.conn.Receive()
+	if err != nil || len(messages) == 0 {
+		return TCP{}, err
+	}
+	return parse(messages[0].Data)
+}
+
+// Close ends the subscription.
+func (e *Endings) Close() error { return e.conn.Close() }
+
+// FindFiles returns a file of each socket whose process this one may inspect, by the socket's inode.
+func FindFiles() map[uint32]File {
+	found := map[uint32]File{}
+	paths, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
+	for _, path := range paths {
+		var inode uint32
+		target, _ := os.Readlink(path) // it may have been closed
+		if _, err := fmt.Sscanf(target, "socket:[%d]", &inode); err == nil {
+			var f File
+			f.process, _ = strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(path))))
+			f.number, _ = strconv.Atoi(filepath.Base(path))
+			found[inode] = f
+		}
+	}
+	return found
+}
+
+// Shutdown ends a connection of another process in the orderly way, so that both its program and its peer read an end of file.
+// It needs the permission to trace that process. It does nothing if the file is no longer that of the connection.
+func Shutdown(s TCP, f File) error {
+	if f.process == 0 {
+		return errors.New("its process belongs to another user, or to another container")
+	}
+	process, err := unix.PidfdOpen(f.process, 0)
+	if err != nil {
+		return fmt.Errorf("pidfd_open: %w", err)
+	}
+	defer unix.Close(process)
+	fd, err := unix.PidfdGetfd(process, f.number, 0)
+	if errors.Is(err, unix.EBADF) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("pidfd_getfd: %w", err)
+	}
+	defer unix.Close(fd)
+	if cookie, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_COOKIE); err == nil && cookie == s.ID.Cookie() {
+		_ = unix.Shutdown(fd, unix.SHUT_RDWR) // it fails only if the connection has ended
+	}
+	return nil
+}

@@ -1,0 +1,26 @@
+// Who calls the endpoints of a service, as the servers' machines see their connections.
+
+import {h} from '../dom.js';
+import {count, seconds, span} from '../format.js';
+import {card, firstOf, note, status, table} from '../widgets.js';
+
+const MAX_ROWS = 50;
+
+export const callersTopic = page => ({service: page.id});
+
+export function callersCard(page) {
+  const {endpoints = [], gaps = []} = page.topics.callers?.data ?? {};
+  const calls = endpoints.flatMap(to => to.callers.map(caller => ({...caller, to})));
+  calls.sort((a, b) => Boolean(b.stays) - Boolean(a.stays) || a.address.localeCompare(b.address));
+  const cells = c => [
+    [h('code', c.address), c.service && h('span.soft', ` ${c.service}`)], [h('code', c.to.id), h('span.soft', ` ${c.to.region}`)],
+    count(c.open), c.connectionsPerSecond.toFixed(1), `${span(Math.round(seconds(c.idle) + seconds(c.to.age)))} ago`,
+    c.stays && status('warn', `Still calls the withdrawn endpoint, ${c.stays}`),
+  ];
+  const hint = 'In the last 15 minutes, as the servers’ machines see them';
+  return calls.length > 0 && card({title: 'Connections', id: 'callers', hint},
+    table(['Caller', 'Endpoint', '#Open', '#New/s', 'Last call', 'Note'], calls.slice(0, MAX_ROWS).map(cells)),
+    firstOf(Math.min(MAX_ROWS, calls.length), calls.length),
+    endpoints.filter(e => e.blind).slice(0, 5).map(e => note(`Some callers of ${e.id} are unknown: ${e.blind}.`)),
+    gaps.map(gap => note(`Some callers are unknown: ${gap}.`)));
+}

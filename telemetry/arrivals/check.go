@@ -1,0 +1,84 @@
+package arrivals
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/signals/health"
+	"github.com/federator/federator/source/setmerge"
+)
+
+var codeStillCalled = problem.Declare("still-called", problem.Warning, "Clients call a withdrawn endpoint",
+	"A client [keeps calling](connections.md) an endpoint that is evacuated, drilled, in maintenance or unhealthy. Its calls "+
+		"will fail when the endpoint stops.")
+
+// reportAfter is how long after a withdrawal a call is a problem.
+const reportAfter = Settle + 4*time.Second
+
+// Snapshot has the withdrawn endpoints of the region.
+type Snapshot struct {
+	Withdrawn []*arrivalspb.Endpoint
+	service   *Service
+}
+
+// Investigate implements [health.Investigator]. It asks only if a machine's endpoint can be withdrawn.
+func (s *Snapshot) Investigate(ctx context.Context, _ map[health.Destination]health.Traffic) feature.Snapshot {
+	if x := s.service; x != nil && mayHaveWithdrawn(x.Catalog, x.Members.Self.Region) {
+		s.Withdrawn = x.Read(ctx, &arrivalspb.Selection{Region: x.Members.Self.Region, OnlyWithdrawn: true}).Endpoints
+	}
+	return s
+}
+
+func mayHaveWithdrawn(c *catalog.Catalog, region string) bool {
+	if cond := c.Conditions(); len(cond.Evacuations)+len(cond.Drills)+len(c.ScopedEvacuations())+len(c.Maintenance()) > 0 {
+		return true
+	}
+	fails := func(b catalog.Backend) bool {
+		return b.Region == region && setmerge.HasOrigins(b.Set) && slices.Contains(b.Health, catalog.Unhealthy)
+	}
+	return slices.ContainsFunc(c.Services(), func(s *catalog.Service) bool { return slices.ContainsFunc(s.Backends, fails) })
+}
+
+// Examine implements [feature.Snapshot].
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+	e := feature.Examination{Name: "callers of withdrawn endpoints", Area: feature.Clients, Skipped: len(s.Withdrawn) == 0}
+	byService := map[string][]*arrivalspb.Endpoint{}
+	for _, endpoint := range s.Withdrawn {
+		byService[endpoint.Service] = append(byService[endpoint.Service], endpoint)
+	}
+	serves := func(b catalog.Backend) bool { return slices.ContainsFunc(b.Health, catalog.Health.Available) }
+	for i := 0; len(byService) > 0 && i < len(facts.Services); i++ {
+		service := facts.Services[i]
+		var found, advice []string
+		for _, c := range CallsOf(byService[service.Name.String()]...) {
+			if withdrawn := c.To.Withdrawn.AsDuration(); c.IsActive() && withdrawn-c.Idle.AsDuration() >= reportAfter {
+				found = append(found, fmt.Sprintf("%s still calls %s, %s", c.Who(), c.To.Id, c.How(withdrawn)))
+				advice = append(advice, c.Advice(withdrawn))
+			}
+		}
+		if len(found) == 0 || !slices.ContainsFunc(locality.AllBackends(service), serves) { // in panic mode they are sent there
+			continue
+		}
+		slices.Sort(found)
+		slices.Sort(advice)
+		e.Problems = append(e.Problems, feature.Problem{
+			Severity: feature.Warning,
+			Code:     codeStillCalled,
+			Subject:  "service " + service.Name.String(),
+			Expected: "clients leave an endpoint that is withdrawn",
+			Found:    strings.Join(brief.Most(found, feature.MaxListed), "; "),
+			Action:   strings.Join(brief.Most(slices.Compact(advice), feature.MaxListed), "; "),
+			Affects:  feature.OfService(service.Name),
+		})
+	}
+	return []feature.Examination{e}
+}
