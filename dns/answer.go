@@ -41,11 +41,12 @@ type worker struct {
 	impatient bool
 
 	q query
-	// client is what is known of the address of the program that asks. It is invalid if a shared resolver hides it.
-	client  netip.Prefix
-	picks   picks
-	listed  []counterIDs // the counters to increment after an answer from a listing
-	weigher weigher
+	// from is the query's sender. If that is a configured resolver, the program that asks is known only if it is trusted.
+	from                  netip.Addr
+	isResolver, isTrusted bool
+	picks                 picks
+	listed                []counterIDs // the counters to increment after an answer from a listing
+	weigher               weigher
 	// The remaining fields hold the response that is being built.
 	out   []byte
 	base  int // the offset of the message in out
@@ -140,18 +141,15 @@ func (w *worker) resolve(p peer) {
 func (w *worker) resolveNode(snapshot *snapshot, p peer, name node) {
 	var ecs netip.Prefix
 	sets := w.s.resolverSets.Load()
-	resolver := sets.resolvers.has(p.from)
-	if sets.trusted.has(p.from) {
+	w.from = p.from
+	w.isTrusted = sets.trusted.has(p.from)
+	w.isResolver = w.isTrusted || sets.resolvers.has(p.from)
+	if w.isTrusted {
 		ecs = w.q.ecs.prefix
-		resolver = true
 	}
-	w.client = ecs
-	if !resolver {
-		w.client = netip.PrefixFrom(p.from, p.from.BitLen())
-	}
-	client := snapshot.clients.locate(ecs, p.from, resolver)
+	client := snapshot.clients.locate(ecs, p.from, w.isResolver)
 	// Only UDP senders can be spoofed. Unless the sender is a configured resolver, shared means that its network is unknown.
-	if !p.tcp && !resolver && client.shared && !w.admit(p) {
+	if !p.tcp && !w.isResolver && client.shared && !w.admit(p) {
 		return
 	}
 	w.flags |= flagAA

@@ -90,6 +90,16 @@ func (p *picks) take(f *family, n int, random randomness) {
 		if size > 1 {
 			start = f.at(fraction(random.fresh))
 		}
+		if p.n == 0 { // the records of one family are distinct
+			for i := range size {
+				p.records[i] = f.record(start)
+				if start++; start == size {
+					start = 0
+				}
+			}
+			p.n = size
+			return
+		}
 		for i := range size {
 			p.add(f.record((start + i) % size))
 		}

@@ -18,8 +18,12 @@ const largestSubnet = 16
 
 // keepSharesFromSorting removes the picks that the client would not treat like the first one.
 func (w *worker) keepSharesFromSorting() {
-	p, client := &w.picks, w.client
-	if !client.IsValid() || w.q.ecs.raw != nil && w.q.ecs.prefix.Bits() <= 0 { // an empty subnet means "do not use my address"
+	p := &w.picks
+	if !w.isResolver && w.q.qtype == typeA && w.from.Is4() && !p.mayBeInSubnetOf(w.from.As4()) {
+		return
+	}
+	client := w.clientAddress()
+	if !client.IsValid() {
 		return
 	}
 	first, kept := nearness(p.records[0], client.Addr()), 1
@@ -35,10 +39,33 @@ func (w *worker) keepSharesFromSorting() {
 	if kept < p.n {
 		p.n = kept
 		p.dropUnusedSources(w.q.qtype)
-		if client == w.q.ecs.prefix {
+		if w.isTrusted {
 			w.scope = max(w.scope, client.Bits())
 		}
 	}
+}
+
+// clientAddress returns what is known of the address of the program that asks. The result is invalid if that is nothing.
+func (w *worker) clientAddress() netip.Prefix {
+	switch {
+	case w.q.ecs.raw != nil && w.q.ecs.prefix.Bits() <= 0: // an empty subnet means "do not use my address" (RFC 7871, 7.1.2)
+		return netip.Prefix{}
+	case w.isTrusted:
+		return w.q.ecs.prefix
+	case w.isResolver:
+		return netip.Prefix{}
+	}
+	return netip.PrefixFrom(w.from, w.from.BitLen())
+}
+
+// mayBeInSubnetOf is a fast path for A records. If it is false, their nearness is 0.
+func (p *picks) mayBeInSubnetOf(client [4]byte) bool {
+	for _, r := range p.records[:p.n] {
+		if [largestSubnet / 8]byte(r[recordOverhead:]) == [largestSubnet / 8]byte(client[:]) {
+			return true
+		}
+	}
+	return false
 }
 
 // nearness returns the number of leading bits that a record's address has in common with the client's, or 0 for an IPv4 address
