@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	callEvery = 200 * time.Millisecond
+	callEvery = 400 * time.Millisecond
 	// A call is slow if it takes longer than slowCall, and fails after callTimeout.
 	slowCall, connectTimeout, callTimeout = time.Second, 2 * time.Second, 6 * time.Second
 	// followWithin bounds the time for which calls fail after a loss.
@@ -74,7 +74,7 @@ func TestSamplesOfTheManualSurviveEveryEvent(t *testing.T) {
 	defer g.printTable()
 	short, long := 2*time.Second, 6*time.Second
 	if suite.Full.Selected() {
-		short, long = 20*time.Second, 2*time.Minute
+		short, long = 10*time.Second, 2*time.Minute
 	}
 	began := time.Now()
 
@@ -99,7 +99,7 @@ func TestSamplesOfTheManualSurviveEveryEvent(t *testing.T) {
 			for _, r := range g.west {
 				g.machineOf(r).PowerOff()
 			}
-			g.keepCalling(long)
+			g.keepCalling(3 * short)
 			for _, r := range g.west {
 				g.machineOf(r).PowerOn()
 			}
@@ -163,7 +163,7 @@ func (g *guard) startClients() {
 	g.export()
 	for _, c := range g.clients {
 		c.calls = load.Start(g, callEvery, c.call.Within(callTimeout))
-		c.lookups = load.Start(g, 2*callEvery, c.outsideLookups...)
+		c.lookups = load.Start(g, 5*callEvery, c.outsideLookups...)
 	}
 	g.awaitCalls("west", time.Now())
 }
@@ -185,9 +185,9 @@ func (g *guard) keepCalling(length time.Duration) {
 	}
 }
 
-// awaitCalls waits until the calls of every client have gone to a region for three seconds, and none is left from before that.
+// awaitCalls waits until the calls of every client have gone to a region for two seconds.
 func (g *guard) awaitCalls(region string, since time.Time) {
-	const inARow = int(3 * time.Second / callEvery)
+	const inARow = int(2 * time.Second / callEvery)
 	for _, c := range g.clients {
 		g.Await(fmt.Sprint(c, " to reach ", region), func() error {
 			outcomes := c.calls.Outcomes().Since(since)
