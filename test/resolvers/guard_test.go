@@ -4,8 +4,10 @@ package resolvers
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/manual"
+	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/suite"
 )
@@ -26,6 +29,8 @@ const (
 	// followWithin bounds the time for which calls fail after a loss.
 	followWithin = 8 * time.Second
 )
+
+var onlyClients = flag.String("clients", "", "run only the clients that match this pattern, such as 'Unbound, glibc|HAProxy'")
 
 // setUp is a machine with a sample of the manual.
 type setUp struct {
@@ -130,12 +135,19 @@ func TestSamplesOfTheManualSurviveEveryEvent(t *testing.T) {
 func (g *guard) startClients() {
 	compiled := libraries(g.World)
 	for _, s := range setUps {
-		if s.onlyInFull && !suite.Full.Selected() {
+		programs := compiled
+		if s.withRuntimes {
+			programs = runtimes()
+		}
+		isSelected := func(program string) bool { return must.Get(regexp.MatchString(*onlyClients, s.name+", "+program)) }
+		names := slices.DeleteFunc(slices.Sorted(maps.Keys(programs)), func(name string) bool { return !isSelected(name) })
+		withNginx := s.withNginx && isSelected("nginx")
+		if s.onlyInFull && !suite.Full.Selected() || len(names) == 0 && !withNginx {
 			continue
 		}
 		m := g.NewMachine("west")
 		s.start(g.site, m)
-		if s.withNginx {
+		if withNginx {
 			g.startNginx(m)
 			g.clients = append(g.clients, &client{setUp: s, program: "nginx", call: m.Get("http://127.0.0.1")})
 		}
@@ -143,11 +155,7 @@ func (g *guard) startClients() {
 			g.clients = append(g.clients, &client{setUp: s, call: m.Get("http://127.0.0.1")})
 			continue
 		}
-		programs := compiled
-		if s.withRuntimes {
-			programs = runtimes()
-		}
-		for _, name := range slices.Sorted(maps.Keys(programs)) {
+		for _, name := range names {
 			l := startLibrary(g.World, m, programs[name])
 			c := &client{setUp: s, program: name, call: l.get(m, checkout)}
 			for _, outsideName := range []string{"db", "api.pay.example"} {
@@ -215,6 +223,7 @@ func bad(outcomes load.Outcomes, answer string) load.Outcomes {
 // harmless plays an event during which all servers are healthy. No call may fail or be slow.
 func (g *guard) harmless(event string, play func()) {
 	began := time.Now()
+	g.Log(began.Format(time.TimeOnly), event)
 	play()
 	g.awaitCalls("west", began)
 	g.events = append(g.events, event)
@@ -235,6 +244,7 @@ func (g *guard) harmless(event string, play func()) {
 // loss plays an event after which calls must go to the healthy servers of a region, and measures how long that takes.
 func (g *guard) loss(event, region string, play func()) {
 	began := time.Now()
+	g.Log(began.Format(time.TimeOnly), event)
 	play()
 	g.keepCalling(connectTimeout)
 	g.awaitCalls(region, began)

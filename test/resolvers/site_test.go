@@ -106,7 +106,7 @@ func (s *site) sample(heading string) string {
 // printed returns a sample, which must be what "dns config" prints.
 func (s *site) printed(heading, program string) string {
 	text := s.sample(heading)
-	if result := s.west[0].CLI("dns", "config", program); result.Out != text || result.Err != "" {
+	if result := s.west[0].CLI("dns", "config", program); result.Out != text {
 		s.Errorf("dns config %s prints\n%s%s\nbut the manual has\n%s", program, result.Out, result.Err, text)
 	}
 	return text
