@@ -102,7 +102,7 @@ func (g *Gossip) apply(d catalog.HealthDelta) {
 
 // receive handles a memberlist user message.
 func (g *Gossip) receive(b []byte) {
-	if len(b) < 2 || len(b) > maxReceivedMessage {
+	if len(b) < 2 || len(b) > maxMemberlistPacket {
 		g.metrics.drop(dropUndecodable)
 		return
 	}

@@ -20,10 +20,8 @@ const (
 	// replyFields is the size of a reply without its name and summaries, and replyBase that with the longest name.
 	replyFields = 2 + 4 + 8 + 3*8 + 1 + 1 // header, Seq, Nonce, three clocks, length of From, number of summaries
 	replyBase   = replyFields + 127
-	// maxHeartbeat limits the plaintext of a sent heartbeat, and maxReceivedHeartbeat that of a received
-	// one.
-	maxHeartbeat         = maxPacket - 1 - sealOverhead
-	maxReceivedHeartbeat = 1300
+	// maxHeartbeat limits the plaintext of a heartbeat.
+	maxHeartbeat = maxPacket - 1 - sealOverhead
 	// maxSummaries bounds the regions in one reply.
 	maxSummaries = 64
 	minSummary   = 2 + 4 + 2*2 // a one-letter Region with its length, Age, Sent and Answered
@@ -74,7 +72,7 @@ func encodeRequest(q heartbeatRequest) []byte {
 }
 
 func decodeRequest(b []byte) (heartbeatRequest, error) {
-	if len(b) > maxReceivedHeartbeat {
+	if len(b) > maxHeartbeat {
 		return heartbeatRequest{}, errUndecodable
 	}
 	r := reader{rest: b}
@@ -120,7 +118,7 @@ func encodeReply(p heartbeatReply, limit int) []byte {
 }
 
 func decodeReply(b []byte) (heartbeatReply, error) {
-	if len(b) > maxReceivedHeartbeat {
+	if len(b) > maxHeartbeat {
 		return heartbeatReply{}, errUndecodable
 	}
 	r := reader{rest: b}

@@ -21,9 +21,8 @@ const (
 
 const (
 	// maxPacketMessage limits a user message that is sent in a packet. memberlist adds five
-	// bytes in a compound packet. maxReceivedMessage limits a received message.
-	maxPacketMessage   = maxMemberlistPacket - 5
-	maxReceivedMessage = 1200
+	// bytes in a compound packet.
+	maxPacketMessage = maxMemberlistPacket - 5
 	// maxFrame limits one frame of the response to a kindAsk request.
 	maxFrame = 64 << 10
 	// maxDigests bounds the clusters in one push/pull, maxDigestBytes its size.

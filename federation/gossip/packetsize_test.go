@@ -69,20 +69,6 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 	}
 }
 
-// Older releases pad heartbeat requests to a size above this release's limit (maxSafePayload). Such a request must be accepted, and
-// the reply must still stay within the limit.
-func TestLargePacketsOfOlderReleasesAreAccepted(t *testing.T) {
-	old := make([]byte, 1300)
-	copy(old, encodeRequest(someRequest))
-	q, err := decodeRequest(old)
-	if err != nil || q.From != someNode {
-		t.Errorf("expected a request of 1300 bytes to be read, found %v, %v", q, err)
-	}
-	if reply := encodeReply(someReply, len(old)); len(reply)+1+sealOverhead > maxSafePayload {
-		t.Errorf("got a reply of %d bytes, want at most %d with its type byte and encryption", len(reply), maxSafePayload)
-	}
-}
-
 // A request is as long as its reply, so that it amplifies nothing. Release 0.7 needs the length of the longest possible reply.
 func TestRequestIsPaddedToItsReply(t *testing.T) {
 	reply := encodeReply(heartbeatReply{From: someNode}, maxHeartbeat)

@@ -84,8 +84,8 @@ func (p *peer) storeSummaries(now time.Duration, list []summary, complete bool) 
 }
 
 // reportingReplicas counts the other local replicas that have recently sent a summary of the region. Only they may share the
-// sending of heartbeats to it. An older release omits the regions that do not fit into one reply. If it were counted, this
-// replica would send fewer heartbeats, never learn the results of the rest, and have too few to detect a failure.
+// sending of heartbeats to it. If another were counted, this replica would send fewer heartbeats,
+// not learn the results of the rest, and have too few to detect a failure.
 func (o *observer) reportingReplicas(now time.Duration, region string) int {
 	n := 0
 	for _, s := range o.localReplicas {

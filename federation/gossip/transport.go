@@ -26,12 +26,10 @@ const (
 )
 
 const (
-	// maxPacket limits the payload of a sent UDP packet, so that with IPv6 and UDP headers it
+	// maxPacket limits the payload of a UDP packet, so that with IPv6 and UDP headers it
 	// fits the minimum MTU of 1,280 bytes. Tunnels such as WireGuard can drop larger packets
 	// without notice.
 	maxPacket = 1232
-	// maxReceived limits a received packet. Older releases send larger ones.
-	maxReceived = 1400
 	// maxMemberlistPacket is memberlist's packet size. It leaves room for the kind (1 byte), the encryption, and two things that
 	// memberlist does not count: its checksum (5), and the length of the first part of a compound packet (2).
 	maxMemberlistPacket = maxPacket - 1 - sealOverhead - 5 - 2
@@ -94,7 +92,7 @@ func (t *transport) start(ctx context.Context) {
 }
 
 func (t *transport) receive() {
-	buf := make([]byte, maxReceived+1)
+	buf := make([]byte, maxPacket+1)
 	for {
 		n, addr, err := t.conn.ReadFrom(buf)
 		switch {
@@ -102,7 +100,7 @@ func (t *transport) receive() {
 			return
 		case err != nil:
 			t.backOff(err)
-		case n > maxReceived:
+		case n > maxPacket:
 			t.metrics.drop(dropOversize)
 		default:
 			from, err := addrPort(addr)

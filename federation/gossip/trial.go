@@ -54,7 +54,7 @@ func Ask(ctx context.Context, conn net.PacketConn, ring *Keyring, trustDomain st
 			}
 		},
 	}
-	b := make([]byte, maxReceived)
+	b := make([]byte, maxPacket)
 	for seq := uint32(1); ctx.Err() == nil; seq++ {
 		request := encodeRequest(heartbeatRequest{Seq: seq, Nonce: nonce, From: self, Sent: time.Now().UnixNano(), ReplySize: replyBase})
 		if err := t.sendVia(nil, kindHeartbeat, request, at); err != nil { // no tunnel, so over UDP

@@ -318,7 +318,7 @@ func (g *Gossip) readTunnel(t *tunnel) {
 		switch {
 		case err != nil:
 			return
-		case len(b) > maxReceived:
+		case len(b) > maxPacket:
 			g.metrics.drop(dropOversize)
 		case len(b) > 0:
 			g.transport.packet(b, t.peer.UDP, t)
