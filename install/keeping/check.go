@@ -23,6 +23,10 @@ var codeNotKept = problem.DeclareForCluster("name-not-kept", problem.Error|probl
 	"A ServiceExport asks to [keep the Service's name](services.md#keep-a-services-name), but that is refused, is not in effect yet, or "+
 		"is in effect only in the form `overflow`. It is an error if the full form has left the name without any pod.")
 
+var codeSharesData = problem.DeclareForCluster("kept-name-has-data", problem.Warning, "Service with its own data fails over",
+	"A Service of a StatefulSet, of pods with volume claims, or of `kube-system` [keeps its name](adoption.md#services-with-data), and "+
+		"nobody has confirmed that other clusters have the same data. While its pods restart, its calls go to theirs.")
+
 // askingExports returns the cluster's ServiceExports that ask to keep a name.
 func askingExports(ctx context.Context, c *laptop.Cluster) ([]mcsv1beta1.ServiceExport, error) {
 	list, err := c.MCS.MulticlusterV1beta1().ServiceExports("").List(ctx, metav1.ListOptions{})
@@ -51,6 +55,29 @@ type requests struct {
 	exports []mcsv1beta1.ServiceExport
 	// podless are those whose Service has the selector of the full form, but neither a source of pods nor a ready endpoint.
 	podless []mcsv1beta1.ServiceExport
+	// unconfirmed are those whose Service may have data of its own, and that lack [keptname.SameDataAnnotation].
+	unconfirmed []statefulExport
+}
+
+type statefulExport struct{ namespace, name, why string }
+
+func unconfirmedExports(ctx context.Context, c *laptop.Cluster, exports []mcsv1beta1.ServiceExport) (found []statefulExport) {
+	stateful := map[string]map[string]string{} // by namespace
+	failures := map[string]error{}
+	for _, x := range exports {
+		if x.Annotations[keptname.SameDataAnnotation] == "true" || len(found) == installed.MaxProblems {
+			continue
+		}
+		if _, read := stateful[x.Namespace]; !read {
+			stateful[x.Namespace], failures[x.Namespace] = Stateful(ctx, c, x.Namespace)
+		}
+		if err := failures[x.Namespace]; err != nil {
+			found = append(found, statefulExport{x.Namespace, x.Name, err.Error()})
+		} else if why := stateful[x.Namespace][x.Name]; why != "" {
+			found = append(found, statefulExport{x.Namespace, x.Name, why})
+		}
+	}
+	return found
 }
 
 // LookAtRequests reads which names are to be kept. Another check reports ServiceExports that cannot be listed.
@@ -60,6 +87,7 @@ func LookAtRequests(ctx context.Context, c *laptop.Cluster) installed.Snapshot {
 	if len(all.exports) == 0 {
 		return all
 	}
+	all.unconfirmed = unconfirmedExports(ctx, c, all.exports)
 	services, err := c.Core.CoreV1().Services("").List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return all
@@ -87,6 +115,12 @@ func (all requests) Examine(facts *installed.Facts) []feature.Examination {
 			fmt.Sprintf("its selector %s matches no pod, it lacks the annotation %s, and no other cluster serves it",
 				keptname.Selector, keptname.PodsAnnotation),
 			"give it its own selector back, or set the annotation to the Service that selects its pods")
+	}
+	for _, x := range all.unconfirmed {
+		export := "export " + x.name + " -n " + x.namespace
+		e.Note(feature.Warning, codeSharesData, fmt.Sprintf("the name of Service %s/%s to lead only to its own data", x.namespace, x.name),
+			"it also leads to other clusters, and "+x.why,
+			"run "+facts.Federator(export, "--keep-name=off")+"; if all clusters have the same data, confirm that with --keep-name instead")
 	}
 	reported := 0
 	for _, x := range all.exports {

@@ -6,10 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -54,13 +52,18 @@ func Check(ctx context.Context, c *laptop.Cluster, namespace, name string, form 
 }
 
 // Set changes the annotation of a ServiceExport, and waits until the replicas have acted on it. An empty form removes it.
-// Set returns the form in effect, and its description.
-func Set(ctx context.Context, c *laptop.Cluster, namespace, name string, form catalog.KeptName) (catalog.KeptName, string, error) {
-	var value *catalog.KeptName // null removes the annotation
-	if form != "" {
-		value = &form
+// sameData adds [keptname.SameDataAnnotation]. Set returns the form in effect, and its description.
+func Set(
+	ctx context.Context, c *laptop.Cluster, namespace, name string, form catalog.KeptName, sameData bool,
+) (catalog.KeptName, string, error) {
+	annotations := map[string]any{keptname.Annotation: form}
+	switch {
+	case form == "": // null removes an annotation
+		annotations = map[string]any{keptname.Annotation: nil, keptname.SameDataAnnotation: nil}
+	case sameData:
+		annotations[keptname.SameDataAnnotation] = "true"
 	}
-	patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{keptname.Annotation: value}}})
+	patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	client := c.MCS.MulticlusterV1beta1().ServiceExports(namespace)
 	export, err := client.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: imports.FieldManager + "-cli"})
 	for err == nil {
@@ -102,32 +105,6 @@ func decisionOf(ctx context.Context, c *laptop.Cluster, export *mcsv1beta1.Servi
 	}
 	own, err := slicesOf(ctx, c, export.Namespace, export.Name)
 	return keptname.Decide(export.Annotations, service, own), err
-}
-
-// Exportable returns the Services of a namespace that "export --all" exports, in order. It leaves out those that have no
-// endpoints of their own to offer, and those that only select the pods of another.
-func Exportable(ctx context.Context, c *laptop.Cluster, namespace string) ([]string, error) {
-	list, err := c.Core.CoreV1().Services(namespace).List(ctx, metav1.ListOptions{LabelSelector: "!" + imports.LabelImport})
-	if err != nil {
-		return nil, fmt.Errorf("context %s: list the Services of namespace %s: %w", c.Context, namespace, err)
-	}
-	selectsForAnother := map[string]bool{}
-	for i := range list.Items {
-		selectsForAnother[keptname.PodsService(&list.Items[i])] = true
-	}
-	var names []string
-	for _, s := range list.Items {
-		isAPIServer := namespace == metav1.NamespaceDefault && s.Name == "kubernetes"
-		if s.Spec.Type != corev1.ServiceTypeExternalName && !selectsForAnother[s.Name] && !isAPIServer {
-			names = append(names, s.Name)
-		}
-	}
-	if len(names) == 0 {
-		return nil, fmt.Errorf("context %s has no Service to export in namespace %s; see kubectl --context %[1]s -n %[2]s get services",
-			c.Context, namespace)
-	}
-	slices.Sort(names)
-	return names, nil
 }
 
 // CheckRemoval returns an error if the name of a Service would stop working without its kept name.

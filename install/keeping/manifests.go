@@ -31,7 +31,10 @@ const FullFormCosts = `# With these manifests, federator writes all endpoints of
 `
 
 // Manifests returns the objects that export a Service and keep its name in a form, which may be empty. It changes nothing.
-func Manifests(ctx context.Context, c *laptop.Cluster, namespace, name string, form catalog.KeptName) ([]map[string]any, error) {
+// sameData is that of [Set].
+func Manifests(
+	ctx context.Context, c *laptop.Cluster, namespace, name string, form catalog.KeptName, sameData bool,
+) ([]map[string]any, error) {
 	export := &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 	export.SetGroupVersionKind(mcsv1beta1.SchemeGroupVersion.WithKind(mcsv1beta1.ServiceExportKindName))
 	if have, err := c.MCS.MulticlusterV1beta1().ServiceExports(namespace).Get(ctx, name, metav1.GetOptions{}); err == nil {
@@ -39,6 +42,9 @@ func Manifests(ctx context.Context, c *laptop.Cluster, namespace, name string, f
 	}
 	if form != "" {
 		metav1.SetMetaDataAnnotation(&export.ObjectMeta, keptname.Annotation, string(form))
+	}
+	if sameData {
+		metav1.SetMetaDataAnnotation(&export.ObjectMeta, keptname.SameDataAnnotation, "true")
 	}
 	services := c.Core.CoreV1().Services(namespace)
 	service, err := services.Get(ctx, name, metav1.GetOptions{})

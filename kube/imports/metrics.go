@@ -85,6 +85,8 @@ func (m *writerMetrics) wrote(w *Write, err error) {
 type planStats struct {
 	mu       sync.Mutex
 	services map[catalog.ServiceName]serviceStats
+	// rejected has the API server's reason for each service whose write it keeps refusing.
+	rejected map[catalog.ServiceName]string
 }
 
 type serviceStats struct {
@@ -126,6 +128,21 @@ func (s *planStats) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.services = nil
+	s.rejected = nil
+}
+
+// setRejected records why a service's write is refused. An empty reason means that its writes have succeeded.
+func (s *planStats) setRejected(name catalog.ServiceName, reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if reason == "" {
+		delete(s.rejected, name)
+		return
+	}
+	if s.rejected == nil {
+		s.rejected = map[catalog.ServiceName]string{}
+	}
+	s.rejected[name] = reason
 }
 
 func (s *planStats) sum() (t totals) {

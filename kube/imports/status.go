@@ -2,9 +2,11 @@ package imports
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
 )
 
@@ -24,6 +26,8 @@ type Status struct {
 	BehindSince time.Time // when the longest such wait began
 	Foreign     []string  // the unmanaged objects that block imports
 	Contested   []string  // the objects that another controller keeps reverting
+	// Rejected has the API server's reason for each service whose write it keeps refusing.
+	Rejected map[catalog.ServiceName]string
 }
 
 // Status returns the current state of the imports.
@@ -50,6 +54,7 @@ func (w *Writer) Status() Status {
 		s.Foreign = append(s.Foreign, separated(e.foreign)...)
 		s.Contested = append(s.Contested, separated(e.contested)...)
 	}
+	s.Rejected = maps.Clone(w.stats.rejected)
 	slices.Sort(s.Foreign)
 	slices.Sort(s.Contested)
 	return s

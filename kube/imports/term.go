@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -146,6 +147,7 @@ func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, 
 	if p.Again || len(p.Writes) > 0 { // the rounds ran out, or the plan waits for a slice to be deleted
 		due = wait.Earliest(due, time.Now().Add(rampPause))
 	}
+	w.stats.setRejected(name, "")
 	t.queue.finish(name, wait.Earliest(due, w.objects.pendingExpiry(name)))
 }
 
@@ -249,11 +251,20 @@ func (w *Writer) failed(ctx context.Context, t *term, name catalog.ServiceName, 
 	}
 	keepBackoff := isUnavailable(err) || apierrors.IsTooManyRequests(err) // a change of the service cannot fix these
 	failures := t.queue.retry(name, keepBackoff)
-	if ctx.Err() == nil && !isStaleWrite(err) && !isUnavailable(err) && failures == 1 {
+	if ctx.Err() != nil || isStaleWrite(err) || isUnavailable(err) {
+		return
+	}
+	if failures == 1 {
 		w.cfg.Logger.Warn("the API server rejected a write; retrying",
 			"service", name, "verb", write.Verb, "kind", kind, "object", write.Object.GetName(), "err", err)
 	}
+	if failures >= reportAfter && !keepBackoff && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		w.stats.setRejected(name, err.Error())
+	}
 }
+
+// reportAfter is the number of refusals in a row that check reports. The next plans resolve some, such as a cluster IP that is taken.
+const reportAfter = 4
 
 // checkSliceOwner handles a slice that already exists under the name of a new one. It is either managed
 // and not yet in the informer's cache, or it has another owner.

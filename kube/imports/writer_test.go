@@ -76,8 +76,14 @@ func TestClustersetIPIsPublishedAfterEndpoints(t *testing.T) {
 		if got := writer.vips.Lookup(checkout); len(got) != 0 {
 			t.Errorf("without endpoints: expected no IP, found %v", got)
 		}
+		if got := writer.Status().Rejected[checkout]; !strings.Contains(got, "no rule") {
+			t.Errorf("expected the status to have the API server's reason, found %q", got)
+		}
 		api.set(func(api *server) { api.refusing = nil })
 		advance(time.Minute)
+		if got := writer.Status().Rejected; len(got) != 0 {
+			t.Errorf("expected no refusal after the write has succeeded, found %v", got)
+		}
 		if got := writer.vips.Lookup(checkout); len(got) != 1 || got[0] != addr("172.20.0.1") { // the fake API server's first cluster IP
 			t.Errorf("with endpoints: expected 172.20.0.1, found %v", got)
 		}

@@ -22,6 +22,8 @@ import (
 const (
 	// Annotation, on a ServiceExport, asks for a form of [catalog.KeptName].
 	Annotation = "federator.dev/keep-name"
+	// SameDataAnnotation, on a ServiceExport, confirms that any cluster may serve the calls of a Service whose pods store data.
+	SameDataAnnotation = "federator.dev/same-data"
 	// PodsAnnotation, on a Service of the full form, names the Service of the same namespace that selects its pods.
 	PodsAnnotation = "federator.dev/endpoints-from"
 	// Selector is the key of a selector that matches no pod, and SelectorValue its value. Kubernetes empties its own slices of a

@@ -2,9 +2,12 @@ package diagnose
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
@@ -21,6 +24,9 @@ var (
 	codeImportsBehind = problem.Declare("imports-behind", problem.Warning, "Imports are out of date",
 		"For a minute, the writer has skipped imports that were written from [newer data than it "+
 			"has](../kube/DESIGN.md#the-import-writer).")
+	codeImportsRejected = problem.Declare("imports-rejected", problem.Error, "Import is refused",
+		"The API server keeps refusing a write for a service, so its clients in the cluster have no endpoints, or outdated ones. The "+
+			"message has its reason, such as a quota or an admission policy.")
 	codeImportsForeign = problem.Declare("imports-foreign", problem.Warning, "Name of an import is taken",
 		"An object that federator did not create has a name that an import needs.")
 	codeImportsContested = problem.Declare("imports-contested", problem.Warning, "Imports are being reverted",
@@ -37,6 +43,8 @@ type Imports struct {
 	Imports, Behind    int       // the number of imports, and of those written from newer data than this replica has
 	BehindSince        time.Time
 	Foreign, Contested []string // objects that federator did not create, and objects that another controller keeps reverting
+	// Rejected has the API server's reason for each service whose write it keeps refusing.
+	Rejected map[catalog.ServiceName]string
 }
 
 const (
@@ -95,6 +103,16 @@ func (v *View) checkImports() []feature.Problem {
 			Action: "look for other problems of this replica, such as stream-stale or no-leader; if there are none, " +
 				"restart it so that another replica becomes the writer",
 			Since: imports.BehindSince})
+	}
+	for _, name := range slices.SortedFunc(maps.Keys(imports.Rejected), catalog.ServiceName.Compare) {
+		out = append(out, feature.Problem{
+			Severity: feature.Error,
+			Code:     codeImportsRejected,
+			Subject:  "ServiceImport " + name.String(),
+			Expected: "the API server accepts its import",
+			Found:    fmt.Sprintf("it refuses a write: %.500s", imports.Rejected[name]),
+			Action:   "change the quota, the permission or the admission policy that the message names; the write is repeated within 30 s",
+		})
 	}
 	for _, object := range imports.Foreign {
 		out = append(out, feature.Problem{Severity: warning, Code: codeImportsForeign, Subject: object,

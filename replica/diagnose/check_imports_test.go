@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/pb"
 )
 
@@ -53,6 +54,11 @@ func importCases() []problemCase {
 		setup:    with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: ago(2 * behindAfter)}),
 		want:     []finding{{Severity: "warning", Code: "imports-behind", Subject: "imports of cluster us-west-0"}},
 		wantText: "3 services are not updated",
+	}, {
+		name:     "the API server refuses a slice",
+		setup:    with(Imports{Writer: true, Holder: "us-west-0", Rejected: map[catalog.ServiceName]string{{Namespace: "shop", Name: "web"}: "no quota"}}),
+		want:     []finding{{Severity: "error", Code: "imports-rejected", Subject: "ServiceImport shop/web"}},
+		wantText: "no quota",
 	}, {
 		name:     "a foreign object has an import's name",
 		setup:    with(Imports{Writer: true, Holder: "us-west-0", Foreign: []string{"Service shop/derived-x"}}),

@@ -245,6 +245,10 @@ func wholeNamespace(x *fixture) {
 	}
 	x.kubectl(west, "annotate", "serviceexport", "db", keptname.Annotation+"=overflow")
 	x.says(west, "db", "NameKept=False UnsupportedService")
+	x.command(west, "unexport --all --except web --yes").OK(x)
+	if got := x.kubectl(west, "get", "serviceexports", "-o", "jsonpath={.items[*].metadata.name}"); got != "web" {
+		x.Errorf("after unexport, got the exports %q, want web", got)
+	}
 }
 
 func deniedByRule(x *fixture) {

@@ -28,6 +28,10 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [get, list, watch, create, update, delete]
+  # OpenShift requires this of whoever writes a slice with addresses of the pod network. Elsewhere it has no effect.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices/restricted]
+    verbs: [create]
   - apiGroups: [multicluster.x-k8s.io]
     resources: [serviceexports]
     verbs: [list, watch]

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/catalog"
@@ -26,9 +29,39 @@ const exportsAtOnce = 8
 
 // exportOptions are the flags of export and unexport.
 type exportOptions struct {
-	namespace, keepName       string
-	all, print, remove, force bool
-	within                    time.Duration
+	namespace, keepName            string
+	all, print, remove, force, yes bool
+	within                         time.Duration
+	selector                       string
+	except                         []string
+}
+
+// addSelection adds the flags that choose several Services.
+func (o *exportOptions) addSelection(f *pflag.FlagSet, all string) {
+	f.BoolVar(&o.all, "all", false, all)
+	f.StringVarP(&o.selector, "selector", "l", "", "like --all, but only the Services with these `labels`, as in kubectl")
+	f.StringSliceVar(&o.except, "except", nil, "with --all or --selector, leave out these `Services`")
+}
+
+// validateSelection checks that the command names one Service, or selects several.
+func (o *exportOptions) validateSelection(args []string) error {
+	o.all = o.all || o.selector != ""
+	switch _, err := labels.Parse(o.selector); {
+	case err != nil:
+		return usage.Errorf("--selector: %v", err)
+	case o.all && len(args) > 0:
+		return usage.Errorf("pass a Service, or --all or --selector, not both")
+	case !o.all && len(o.except) > 0:
+		return usage.Errorf("--except requires --all or --selector")
+	case !o.all && len(args) == 0:
+		return usage.Errorf("name a Service, or pass --all for every Service of the namespace")
+	}
+	return nil
+}
+
+func (o *exportOptions) selection() keeping.Selection {
+	selector, _ := labels.Parse(o.selector) // validateSelection has checked it
+	return keeping.Selection{Namespace: o.namespace, Labels: selector, Except: o.except}
 }
 
 // form returns the form that --keep-name asks for, which is empty for none.
@@ -40,11 +73,10 @@ func (o *exportOptions) form() catalog.KeptName {
 }
 
 func (o *exportOptions) validate(args []string) error {
+	if err := o.validateSelection(args); err != nil {
+		return err
+	}
 	switch form := o.form(); {
-	case o.all && len(args) > 0:
-		return usage.Errorf("pass a Service or --all, not both")
-	case !o.all && len(args) == 0:
-		return usage.Errorf("name a Service, or pass --all for every Service of the namespace")
 	case len(args) > 1:
 		return usage.Errorf("expected one Service, found %d arguments; a form needs an equals sign, as in --keep-name=full", len(args))
 	case form != "" && form != catalog.KeptOverflow && form != catalog.KeptFull:
@@ -70,24 +102,29 @@ no change. It leads to other clusters while too few of its own pods are ready. W
 --keep-name=full, drills and evacuations also move its calls. That form needs changes
 to the Service, which --print shows.
 
+--all and --selector skip the Services of StatefulSets, of pods with volume claims, and
+of kube-system, because another cluster's database has other data. Name such a Service
+to export it.
+
 The command reports why an export is not accepted: for example, the Service does not
 exist, or an export rule denies it. It also reports conflicts with exports from other
 clusters. You can create and delete the ServiceExport with kubectl instead.`,
 		Example: `  federator export checkout -n shop --context us-west
   federator export --all --keep-name -n shop --context us-west
+  federator export -l tier=web --except admin --keep-name -n shop --context us-west
   federator export checkout --keep-name=full --print -n shop --context us-west`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), o.within)
 			defer cancel()
 			if o.remove {
-				return a.unexport(ctx, &o, args[0])
+				return a.unexport(ctx, &o, args)
 			}
 			return a.export(ctx, &o, args)
 		},
 	}
 	f := cmd.Flags()
 	f.StringVarP(&o.namespace, "namespace", "n", "", "the Service's namespace")
-	f.BoolVar(&o.all, "all", false, "export every Service that the namespace has now")
+	o.addSelection(f, "export the Services that the namespace has now, except those that may store data")
 	f.StringVar(&o.keepName, "keep-name", "", "let the Service's ordinary name fail over, in the `form` overflow or full; off ends that")
 	f.Lookup("keep-name").NoOptDefVal = string(catalog.KeptOverflow)
 	f.BoolVar(&o.print, "print", false, "print the manifests, and change nothing")
@@ -112,13 +149,19 @@ func (a *app) export(ctx context.Context, o *exportOptions, names []string) erro
 	if err != nil {
 		return err
 	}
-	if o.all {
-		if names, err = keeping.Exportable(ctx, cluster, o.namespace); err != nil {
-			return err
-		}
+	var stateful map[string]string
+	if o.all || o.form() != "" {
+		stateful, err = keeping.Stateful(ctx, cluster, o.namespace)
+	}
+	// A Service that is named is exported even if that is unknown, and check then asks for the confirmation.
+	if o.all && err == nil {
+		names, err = a.selected(ctx, cluster, o, stateful)
+	}
+	if o.all && err != nil {
+		return err
 	}
 	if o.print {
-		return a.printManifests(ctx, cluster, o, names)
+		return a.printManifests(ctx, cluster, o, names, stateful)
 	}
 	zone, progress := install.ZoneOf(ctx, cluster), a.Progress
 	if o.all {
@@ -129,7 +172,7 @@ func (a *app) export(ctx context.Context, o *exportOptions, names []string) erro
 	group.SetLimit(exportsAtOnce)
 	for i, name := range names {
 		group.Go(func() error {
-			results[i], failures[i] = exportOne(ctx, cluster, o, zone, name, progress)
+			results[i], failures[i] = exportOne(ctx, cluster, o, zone, name, stateful[name], progress)
 			return nil
 		})
 	}
@@ -145,8 +188,34 @@ func (a *app) export(ctx context.Context, o *exportOptions, names []string) erro
 	return errors.Join(a.printExported(accepted, o.all), errors.Join(failures...))
 }
 
-// exportOne exports a Service. With --all, a name that cannot be kept is only noted, because most namespaces have such a Service.
-func exportOne(ctx context.Context, c *laptop.Cluster, o *exportOptions, zone, name string, progress func(string)) (out exported, err error) {
+// selected returns the Services for --all, and names those that it skips. --keep-name=off also applies to those, if they are exported.
+func (a *app) selected(ctx context.Context, c *laptop.Cluster, o *exportOptions, stateful map[string]string) ([]string, error) {
+	names, err := o.selection().Exportable(ctx, c)
+	var unskipped []string
+	if err == nil && o.keepName == keepNameOff {
+		unskipped, err = o.selection().Exported(ctx, c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		skip := stateful[name] != "" && !slices.Contains(unskipped, name)
+		if skip {
+			fmt.Fprintf(a.Err, "%s/%s is skipped, because %s; name it if all clusters have the same data\n", o.namespace, name, stateful[name])
+		}
+		return skip
+	})
+	if len(names) == 0 {
+		return nil, fmt.Errorf("nothing was exported from context %s, because every Service was skipped", c.Context)
+	}
+	return names, nil
+}
+
+// exportOne exports a Service. stateful is its entry in the result of [keeping.Stateful]. With --all, a name that cannot be kept is
+// only noted, because most namespaces have such a Service.
+func exportOne(
+	ctx context.Context, c *laptop.Cluster, o *exportOptions, zone, name, stateful string, progress func(string),
+) (out exported, err error) {
 	var refused error
 	switch {
 	case o.form() != "":
@@ -163,9 +232,11 @@ func exportOne(ctx context.Context, c *laptop.Cluster, o *exportOptions, zone, n
 	case refused != nil:
 		out.Notes = append(out.Notes, refused.Error())
 	case o.keepName != "":
-		out.KeptName, out.kept, err = keeping.Set(ctx, c, o.namespace, name, o.form())
+		out.KeptName, out.kept, err = keeping.Set(ctx, c, o.namespace, name, o.form(), stateful != "")
 		if err == nil && out.KeptName == "" {
 			out.kept = "the name leads only to its own pods"
+		} else if stateful != "" {
+			out.Notes = append(out.Notes, stateful+", so other clusters must have the same data; --keep-name=off undoes this")
 		}
 	}
 	if out.kept != "" {
@@ -193,13 +264,13 @@ func (a *app) printExported(all []exported, asList bool) error {
 	return nil
 }
 
-func (a *app) printManifests(ctx context.Context, c *laptop.Cluster, o *exportOptions, names []string) error {
+func (a *app) printManifests(ctx context.Context, c *laptop.Cluster, o *exportOptions, names []string, stateful map[string]string) error {
 	var objects []map[string]any
 	for _, name := range names {
-		more, err := keeping.Manifests(ctx, c, o.namespace, name, o.form())
+		more, err := keeping.Manifests(ctx, c, o.namespace, name, o.form(), o.form() != "" && stateful[name] != "")
 		if o.all && errors.As(err, new(*keeping.Refusal)) {
 			a.Progress("note: " + err.Error())
-			more, err = keeping.Manifests(ctx, c, o.namespace, name, "")
+			more, err = keeping.Manifests(ctx, c, o.namespace, name, "", false)
 		}
 		if err != nil {
 			return err
@@ -220,49 +291,4 @@ func (a *app) printManifests(ctx context.Context, c *laptop.Cluster, o *exportOp
 		fmt.Fprintf(a.Out, "---\n%s", text)
 	}
 	return nil
-}
-
-func (a *app) unexportCmd() *cobra.Command {
-	var o exportOptions
-	cmd := &cobra.Command{
-		Use:   "unexport SERVICE -n NAMESPACE --context CLUSTER",
-		Short: "Stop exporting a Kubernetes Service", Args: usage.Args(cobra.ExactArgs(1)),
-		Long: `Delete the ServiceExport of a Service. The Service itself stays. This is the same as "export --delete".
-
-The command refuses if the Service keeps its name, and has no ready pods of its own.`,
-		Example: `  federator unexport checkout -n shop --context us-west`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, cancel := context.WithTimeout(cmd.Context(), o.within)
-			defer cancel()
-			return a.unexport(ctx, &o, args[0])
-		},
-	}
-	cmd.Flags().StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Service")
-	cmd.Flags().BoolVar(&o.force, "force", false, "go on even if the Service's name stops working")
-	cmd.Flags().DurationVar(&o.within, "within", time.Minute, "time limit for the whole command")
-	usage.Required(cmd, "namespace")
-	a.RequireContext(cmd, "the cluster that the Service is in")
-	return cmd
-}
-
-func (a *app) unexport(ctx context.Context, o *exportOptions, name string) error {
-	cluster, err := kubecontext.Cluster(&a.Connection)
-	if err != nil {
-		return err
-	}
-	if !o.force {
-		if err := keeping.CheckRemoval(ctx, cluster, o.namespace, name); err != nil {
-			return err
-		}
-	}
-	wasExported, err := install.Unexport(ctx, cluster, o.namespace, name, a.Progress)
-	if err != nil {
-		return err
-	}
-	service := o.namespace + "/" + name
-	result := map[string]any{"service": service, "context": cluster.Context, "removed": wasExported}
-	if !wasExported {
-		return a.PrintResult(result, service+" was not exported from "+cluster.Context)
-	}
-	return a.PrintResult(result, service+" is no longer exported from "+cluster.Context)
 }

@@ -46,6 +46,12 @@ rules:
   - update
   - delete
 - apiGroups:
+  - discovery.k8s.io
+  resources:
+  - endpointslices/restricted
+  verbs:
+  - create
+- apiGroups:
   - multicluster.x-k8s.io
   resources:
   - serviceexports
