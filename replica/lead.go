@@ -82,7 +82,7 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 			return nil
 		}
 		canOwn := func(name string) bool { return r.gossip.Alive(name) && !r.region.HasHungDisk(name) }
-		return publisher.GrantLeases(ctx, r.region, r.members.Of(r.info.Replica.Region), canOwn)
+		return publisher.GrantLeases(ctx, r.region, r.members.Of(r.info.Replica.Region), canOwn, r.catalog.NewestHealth)
 	}
 	return []feature.Task{
 		{Name: "copy the objects of other regions", Every: taskEvery, Do: onChange(inputs, reconciler.Adopt)},

@@ -59,10 +59,11 @@ func (r *sources) openPublisher() error {
 	r.closeWatch.Log = r.log
 	c := publisher.Config{
 		Self: r.info.Replica, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.info.Replica.Name, r.region.Write), Gossip: r.gossip,
-		Alive:      r.gossip.Alive,
-		HaveLeader: func() bool { _, ok := r.region.Leader(); return ok },
-		CatchUp:    r.follower.catchUp,
-		Log:        r.log,
+		Alive:          r.gossip.Alive,
+		HaveLeader:     func() bool { _, ok := r.region.Leader(); return ok },
+		HearsNoReplica: r.gossip.HearsNoReplica,
+		CatchUp:        r.follower.catchUp,
+		Log:            r.log,
 
 		DefaultCheckNetworks: r.cfg.DefaultCheckNetworks,
 	}

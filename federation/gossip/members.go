@@ -68,6 +68,20 @@ func (g *Gossip) Alive(name string) bool {
 	return name == g.self.Name || g.observer.alive(name, now)
 }
 
+// HearsNoReplica reports whether nothing has arrived from any other replica for about a second.
+func (g *Gossip) HearsNoReplica() bool {
+	now, _ := g.readClocks()
+	o := g.observer
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, r := range o.regions {
+		if now-r.lastHeard() < localDeadAfter {
+			return false
+		}
+	}
+	return o.liveLocalReplicas(now) == 0
+}
+
 // Reach reports whether each other region is unreachable, and whether all are, in which case
 // this replica is isolated.
 func (g *Gossip) Reach() (silent map[string]bool, isolated bool) {

@@ -76,14 +76,16 @@ type Raft interface {
 	Propose(context.Context, state.Meta, state.Command) (state.Result, error)
 }
 
-// GrantLeases assigns a new health owner to each cluster whose owner is gone.
-func GrantLeases(ctx context.Context, raft Raft, replicas []catalog.Replica, alive func(string) bool) error {
+// GrantLeases assigns a new health owner to each cluster whose owner is gone. newest returns a cluster's newest gossiped version.
+func GrantLeases(
+	ctx context.Context, raft Raft, replicas []catalog.Replica, alive func(string) bool, newest func(cluster string) catalog.HealthVersion,
+) error {
 	var clusters []*catalog.Cluster
 	raft.Read(func(s *state.State) { clusters = s.Clusters() })
 	var errs []error
 	for _, c := range clusters {
 		next := Successor(*c, replicas, alive)
-		if next == "" || next == c.HealthOwner {
+		if !needsLease(c, next, newest(c.Name).Term) {
 			continue
 		}
 		_, err := raft.Propose(ctx, raft.Meta(), &state.GrantLease{Cluster: c.Name, Owner: next, Expect: &c.HealthTerm})
@@ -92,4 +94,11 @@ func GrantLeases(ctx context.Context, raft Raft, replicas []catalog.Replica, ali
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// needsLease reports whether a cluster's lease must be granted to next. It is also renewed if a takeover has outranked its holder, as
+// by a replica that was cut off. The holder could otherwise neither correct that replica's results nor fold its own.
+func needsLease(lease *catalog.Cluster, next string, newestTerm uint64) bool {
+	isOutranked := newestTerm > lease.HealthTerm && newestTerm < lease.HealthTerm+termStep
+	return next != "" && (next != lease.HealthOwner || isOutranked)
 }

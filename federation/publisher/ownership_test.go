@@ -88,3 +88,22 @@ func TestSuccessor(t *testing.T) {
 		}
 	}
 }
+
+func TestNeedsLease(t *testing.T) {
+	lease := &catalog.Cluster{HealthOwner: "a", HealthTerm: 2 * termStep}
+	for name, c := range map[string]struct {
+		next   string
+		newest uint64
+		want   bool
+	}{
+		"the holder reports":             {"a", 2 * termStep, false},
+		"the holder is gone":             {"b", 2 * termStep, true},
+		"no replica is left":             {"", 2*termStep + 1, false},
+		"a takeover outranks the holder": {"a", 2*termStep + 3, true},
+		"a takeover of the lease before": {"a", termStep + 3, false},
+	} {
+		if got := needsLease(lease, c.next, c.newest); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}

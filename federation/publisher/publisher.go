@@ -103,6 +103,8 @@ type Config struct {
 	// Alive reports whether another replica in the region is alive, HaveLeader whether Raft can move the lease.
 	Alive      func(name string) bool
 	HaveLeader func() bool
+	// HearsNoReplica reports whether no other replica of any region answers.
+	HearsNoReplica func() bool
 	// CatchUp waits until the catalog has all changes that the region has committed. It is nil if the
 	// catalog starts empty.
 	CatchUp func(context.Context) error
@@ -116,6 +118,7 @@ func New(c Config, probeOnce func(context.Context, probe.Target) error, metrics 
 	flip := func(f probe.Flip) {
 		p.emit([]catalog.HealthChange{{Service: f.Set.Service, Endpoint: f.Endpoint, Health: f.Health}})
 	}
+	probeOnce = p.unlessCutOff(probeOnce)
 	random := func() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
 	p.prober = probe.New(probe.Options{Once: probeOnce, Flip: flip, Rand: random(), Log: p.Log, Metrics: metrics})
 	p.defaultProber = probe.New(probe.Options{Once: pacedDefaultCheck(probeOnce), Lenient: true, Flip: flip, Rand: random(), Log: p.Log})

@@ -167,7 +167,7 @@ func (r *replica) start(ctx context.Context, fail func(error)) {
 	exports := publisher.New(publisher.Config{
 		Self: r.self, Catalog: r.catalog, Ledger: publisher.NewRaftLedger(r.self.Name, r.region.Write), Gossip: r.gossip,
 		Feeds: []*publisher.Feed{{Origin: sourceName, Source: r.source}},
-		Alive: r.gossip.Alive, HaveLeader: r.region.IsLeader, Log: discard,
+		Alive: r.gossip.Alive, HaveLeader: r.region.IsLeader, HearsNoReplica: r.gossip.HearsNoReplica, Log: discard,
 	}, refuseProbe, nil)
 	leader := &objects.Reconciler{
 		Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: r.RTTs, Now: time.Now, Log: discard,
