@@ -188,7 +188,10 @@ func (k *Kind) Entries() map[string]kindindex.Entry {
 		entry.MaxSpec = k.MaxSpec
 	}
 	entry.Ingress = k.Ingress != 0
-	if k.Protocol != 0 && !k.OnlyApplyChecks || k.Values != nil || len(entry.Fields) > 0 {
+	if k.OnlyApplyChecks {
+		entry.Protocol = 0 // its later fields are still checked
+	}
+	if entry.Protocol != 0 || k.Values != nil || len(entry.Fields) > 0 {
 		entries[string(k.StoredAs)] = entry
 	}
 	return entries

@@ -79,7 +79,7 @@ var Stored = map[string]Entry{
 	}},
 	"ingressgateway": {Kind: "Gateway", Protocol: 13, Ingress: true},
 	"listenerset":    {Kind: "ListenerSet", Protocol: 13, Ingress: true},
-	"maintenance": {Kind: "Maintenance", Protocol: 14, Fields: Fields{
+	"maintenance": {Kind: "Maintenance", Protocol: 0, Fields: Fields{
 		"closeConnections": 22,
 	}},
 	"namespacepolicy": {Kind: "NamespacePolicy", Protocol: 17},

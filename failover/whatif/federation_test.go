@@ -15,8 +15,10 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/demand"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/demandpb"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/telemetry/arrivals"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -107,7 +109,7 @@ func (r *simRegion) start() {
 	r.catalog = catalog.New(r.name, r.f.regions[0].name)
 	r.learn()
 	exchange := demand.NewService(demand.Config{
-		Region: r.name, Catalog: r.catalog, Members: r, Dial: r.f.dial, LookedUp: r.lookedUp, Query: r.query,
+		Region: r.name, Catalog: r.catalog, Members: r, Dial: r.f.dial, LookedUp: r.lookedUp, Query: r.query, Served: r.f.served,
 	})
 	ctx, cancel := context.WithCancel(r.f.t.Context())
 	r.f.mu.Lock()
@@ -195,6 +197,20 @@ func (r *simRegion) Others() (names []string) {
 		}
 	}
 	return names
+}
+
+// served returns the results of the queries of the running replicas.
+func (f *simFederation) served(context.Context) arrivals.View {
+	list := &arrivalspb.ArrivalList{}
+	for _, r := range f.regions {
+		f.mu.Lock()
+		exchange, down := r.exchange, r.down
+		f.mu.Unlock()
+		if !down && exchange != nil {
+			list.Loads = append(list.Loads, exchange.Loads()...)
+		}
+	}
+	return arrivals.NewView(list)
 }
 
 func (f *simFederation) dial(_ context.Context, to catalog.Replica) (grpc.ClientConnInterface, io.Closer, error) {

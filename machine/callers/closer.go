@@ -135,7 +135,7 @@ func (c *closer) step(l *ledger, now time.Time) (closed int) {
 func closeConnection(s sockets.TCP, f sockets.File) error {
 	err := sockets.Shutdown(s, f)
 	if err != nil && sockets.Reset(s.ID) != nil {
-		return fmt.Errorf("the kernel forbids it (%w); start the program with federator run, or give federator CAP_NET_ADMIN", err)
+		return fmt.Errorf("the kernel forbids it (%w); start the program with the command run, or give federator CAP_NET_ADMIN", err)
 	}
 	return nil
 }

@@ -7,7 +7,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/failover/evacuation"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/replica/builtin"
@@ -48,7 +50,13 @@ func (f *fixture) getObject(kind, name string) (*kindspb.Object, error) {
 }
 
 func (f *fixture) evacuations() *evacuation.Service {
-	return &evacuation.Service{Store: f.server.Store, Load: loadreport.NewStore()}
+	return &evacuation.Service{
+		Store:                f.server.Store,
+		Load:                 loadreport.NewStore(),
+		Arrivals:             func(context.Context, *arrivalspb.Selection) *arrivalspb.ArrivalList { return nil },
+		OnlyReportingClients: func(context.Context) map[catalog.ServiceName]bool { return nil },
+		TestStandbys:         func(context.Context, catalog.Drill) []drill.Finding { return nil },
+	}
 }
 
 // wholeRegion asks for the evacuation of all traffic of a region.

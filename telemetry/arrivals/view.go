@@ -158,4 +158,4 @@ func (v View) Of(s *catalog.Service, scope catalog.Scope) (found Evidence) {
 }
 
 // HowToMeasure is the advice for a service without evidence.
-const HowToMeasure = "start the servers with federator run or register, or set capacity.load in the ResolutionPolicy"
+const HowToMeasure = "start the servers with the command run or register, or set capacity.load in the ResolutionPolicy"

@@ -5,6 +5,7 @@ package machines
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -75,7 +76,7 @@ listen web
 	return proxied(fmt.Sprintf(config, serverOptions), "haproxy", "-db", "-f")
 }
 
-func programs() []program {
+func (w site) programs() []program {
 	script := func(name string) string { return must.Get(filepath.Abs("testdata/" + name)) }
 	all := []program{
 		{"Go", keeps, direct(world.Self(callerRole, "URL")...)},
@@ -86,10 +87,14 @@ func programs() []program {
 	if !suite.Full.Selected() {
 		return all
 	}
+	classes := w.Path("classes")
+	if out, err := exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-d", classes, script("Caller.java")).CombinedOutput(); err != nil {
+		w.Fatalf("javac: %v: %s", err, out)
+	}
 	return append(all,
 		program{"Node", keeps, direct("node", script("caller.mjs"), "URL")},
 		program{"Python", keeps, direct("python3", script("caller.py"), "URL")},
-		program{"Java", caches, direct("java", "-Xmx64m", "-XX:TieredStopAtLevel=1", script("Caller.java"), "URL")},
+		program{"Java", caches, direct("java", "-Xmx64m", "-XX:TieredStopAtLevel=1", "-cp", classes, "Caller", "URL")},
 		program{"nginx with a variable", resolves, nginx("set $target TARGET; proxy_pass http://$target;")},
 		program{"HAProxy with resolvers", keeps, haproxy("resolvers federator resolve-prefer ipv4")},
 	)
@@ -110,7 +115,7 @@ type caller struct {
 	*world.Process
 }
 
-func (w site) newShop(name string) *shop {
+func (w site) newShop(name string, programs []program) *shop {
 	s := &shop{site: w, service: "shop/" + name, settled: 12 * time.Second}
 	serve := func(region string) *world.Process {
 		flags := []string{"--service", s.service, "--port", "http=8080", "--check", "http:/", "--check-timeout", "10s", "--"}
@@ -123,7 +128,7 @@ func (w site) newShop(name string) *shop {
 		spec: {service: %[1]s, ramp: 0s, testRequest: {port: 8080, path: /}}}`, name))
 	w.answersIn("west", s.service, s.west)
 	resolver, _, _ := strings.Cut(w.Replica("west").DNS, ":")
-	for _, p := range programs() {
+	for _, p := range programs {
 		m := w.NewMachine("west")
 		m.Setup = "mount --bind " + w.File("resolv.conf", "nameserver "+resolver+"\n") + " /etc/resolv.conf"
 		s.clients = append(s.clients, caller{p, p.start(w, m, fleet.ServiceName(s.service)+":8080")})
@@ -196,15 +201,16 @@ func TestRealClientsAreSeenAndMoved(t *testing.T) {
 	west.DNS = strings.Replace(west.DNS, ":8600", ":53", 1) // the clients' resolv.conf cannot name a port
 	west.Init()
 	w := newSite(place, world.Region{Name: "east"})
-	w.run("evacuation", func(w site) { w.newShop("evacuated").testEvacuation() })
-	w.run("drill", func(w site) { w.newShop("drilled").testDrill() })
+	programs := w.programs()
+	w.run("evacuation", func(w site) { w.newShop("evacuated", programs).testEvacuation() })
+	w.run("drill", func(w site) { w.newShop("drilled", programs).testDrill() })
 	w.run("loss", func(w site) {
 		suite.Full.Require(w)
-		w.newShop("lost").testLoss()
+		w.newShop("lost", programs).testLoss()
 	})
 	w.run("clean stop", func(w site) {
 		suite.Full.Require(w)
-		w.newShop("stopped").testCleanStop()
+		w.newShop("stopped", programs).testCleanStop()
 	})
 }
 

@@ -68,7 +68,7 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 	})
 	switch {
 	case len(list.GetEndpoints()) == 0:
-		p.Line("The callers are unknown, because no machine reports a matching endpoint. Only federator run and register do.")
+		p.Line("The callers are unknown, because no machine reports a matching endpoint. Only the commands run and register do.")
 	case len(calls) == 0:
 		p.Line("No client has called a matching endpoint of a machine in the last 15 minutes.")
 	default:
