@@ -22,8 +22,9 @@ type silentCluster struct {
 	// reach is the verdict of the sweeps: ControlPlaneLost while an endpoint answers, Out while none does, and Silent until that is known.
 	reach catalog.Reach
 	// answering is how many endpoints pass their probes.
-	answering  int
-	hasResults bool
+	answering int
+	// wasSwept is true once a sweep has ended, and hasResults once one has reached a result.
+	wasSwept, hasResults bool
 }
 
 // followClusters starts and stops the sweeps of clusters, and tells the catalog which clusters are stale.
@@ -85,10 +86,22 @@ func (o *Observer) noteSweep(ctx context.Context, cluster string, reach catalog.
 	}
 	c.answering = f.answering()
 	c.hasResults = f.states != nil
-	if reach != catalog.Silent && reach != c.reach {
+	if !c.wasSwept || reach != catalog.Silent && reach != c.reach {
+		c.wasSwept = true
 		c.reach = reach
 		wait.Wake(o.Changed)
 	}
+}
+
+// awaitsFirstSweep reports whether a silent region has a cluster that has not been probed yet. The caller holds the lock.
+func (o *Observer) awaitsFirstSweep() bool {
+	for _, c := range o.clusters {
+		// A sweep may have ended since the verdicts were updated.
+		if o.verdicts[c.region] == catalog.Silent && (!c.wasSwept || c.reach == catalog.ControlPlaneLost) {
+			return true
+		}
+	}
+	return false
 }
 
 // sweptReach returns the verdict on a silent region. One endpoint that answers keeps it from being out. Silent means undecided.

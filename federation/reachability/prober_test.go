@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source/probe"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/testcatalog"
@@ -221,6 +222,36 @@ func TestSweepKeepsAFailedEndpointWithdrawnAfterTheRegionReturns(t *testing.T) {
 					t.Errorf("in the end the endpoint is %s, want it healthy", got)
 				}
 			})
+		})
+	}
+}
+
+// onlyRegionGossip is a Gossip that finds region r silent, and knows no other.
+type onlyRegionGossip struct{ fixedRTTGossip }
+
+func (onlyRegionGossip) Reach() (map[string]bool, bool) { return map[string]bool{"r": true}, true }
+
+// A moment of isolation would move the traffic of a region that has lost only its replicas, and return it by a ramp.
+func TestRegionIsIsolatedOnlyAfterTheProbesHaveFailed(t *testing.T) {
+	for _, answers := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			o := observeSets(t, nil, sourceSet("api", catalog.TCP, catalog.Healthy))
+			o.once = func(ctx context.Context, _ probe.Target) error {
+				if wait.For(ctx, 100*time.Millisecond) && answers {
+					return nil
+				}
+				return errors.New("no answer")
+			}
+			o.gossip = onlyRegionGossip{}
+			go func() { _ = o.Run(t.Context()) }()
+			synctest.Wait()
+			if o.catalog.Conditions().Isolated {
+				t.Error("the region is isolated before any probe has ended")
+			}
+			time.Sleep(3500 * time.Millisecond)
+			if got := o.catalog.Conditions().Isolated; got == answers {
+				t.Errorf("the endpoint answers: %t, but isolated is %t", answers, got)
+			}
 		})
 	}
 }

@@ -137,11 +137,21 @@ func (o *Observer) Knows(regions []string) bool {
 // publish passes the regions' states to the catalog when they or the latencies have changed.
 func (o *Observer) publish(isolated bool, now time.Time) {
 	o.mu.Lock()
-	// Gossip reports isolation when no other region's replicas answer. This region is not isolated if their workloads still do.
-	workloadsAnswer := slices.Contains(slices.Collect(maps.Values(o.verdicts)), catalog.ControlPlaneLost)
+	regions := maps.Clone(o.verdicts)
+	// Gossip reports isolation when no other region's replicas answer. This region is not isolated if their workloads still do, which
+	// is unknown until their first probes have ended. Meanwhile no region is out either, because the fault may be here.
+	if isolated && !o.published.Isolated && o.awaitsFirstSweep() {
+		isolated = false
+		for region, reach := range regions {
+			if reach == catalog.Out && o.published.Regions[region] != catalog.Out {
+				regions[region] = catalog.Silent
+			}
+		}
+	}
+	workloadsAnswer := slices.Contains(slices.Collect(maps.Values(regions)), catalog.ControlPlaneLost)
 	// Nor is it isolated while a region in another network cannot be probed, because only the local gateways may be down.
-	isolated = isolated && !workloadsAnswer && !mayBeAlive(o.catalog.Conditions(), o.verdicts)
-	r := catalog.Reachability{Regions: maps.Clone(o.verdicts), RTT: stabilize(o.published.RTT, o.gossip.RTTs()), Isolated: isolated}
+	isolated = isolated && !workloadsAnswer && !mayBeAlive(o.catalog.Conditions(), regions)
+	r := catalog.Reachability{Regions: regions, RTT: stabilize(o.published.RTT, o.gossip.RTTs()), Isolated: isolated}
 	same := r.Isolated == o.published.Isolated && maps.Equal(r.Regions, o.published.Regions) && maps.Equal(r.RTT, o.published.RTT)
 	o.published = r
 	o.mu.Unlock()

@@ -104,6 +104,7 @@ func (q *sweeper) sweep(ctx context.Context) {
 	valid := q.record(ctx, via, first)
 	second := <-connected
 	if !valid || !q.record(ctx, via, second) {
+		q.noteSweep(ctx, q.cluster, catalog.Silent, &q.findings)
 		return
 	}
 
