@@ -284,7 +284,7 @@ func (m *Members) hasNeverRun(region string) bool {
 	}
 	// A replica that is older than the region has answered without it before.
 	isOlder := func(s catalog.Replica) bool { return s.Name == m.Self.Name && s.JoinedAt.Before(r.Since) }
-	return time.Since(r.Since) > firstStartTime || slices.ContainsFunc(m.Siblings(), isOlder)
+	return time.Since(r.Since) > firstStartTime || slices.ContainsFunc(m.Of(m.Self.Region), isOlder)
 }
 
 // ClustersOf returns the names of a region's clusters, as the registry has them.
