@@ -23,7 +23,7 @@ server:
 	}
 	fmt.Fprintf(&b, `    # Use the last answer, but only if no replica answers in time.
     serve-expired: yes
-    serve-expired-client-timeout: 700
+    serve-expired-client-timeout: 400
     serve-expired-reply-ttl: 1
     serve-expired-ttl: 86400
     # Ask a replica again soon after it has failed.
