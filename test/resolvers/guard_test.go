@@ -122,7 +122,7 @@ func TestSamplesOfTheManualSurviveEveryEvent(t *testing.T) {
 
 	// This follows the outage at once, so it also shows that each resolver has returned to the replicas.
 	g.loss("traffic is moved to east", "east", func() {
-		g.Apply(requests.PolicyDocument("shop/checkout", "{weights: [{place: east, weight: 100}]}"))
+		g.Apply(requests.PolicyDocument("shop/checkout", "{weights: [{place: east, weight: 100}, {place: west, weight: 0}]}"))
 	})
 	g.loss("an endpoint crashes", "east", func() { g.Must(g.servers["east"][0].http.Close()) })
 	if suite.Full.Selected() {
