@@ -34,9 +34,11 @@ type closer struct {
 	// began is when the first share took effect, and initial the number of connections then.
 	began   time.Time
 	initial int
-	// queue has the connections to try, the longest idle first. files is nil until the first of them is closed.
+	// queue has the connections to try, the longest idle first.
 	queue []*connection
-	files map[uint32]sockets.File
+	// files has those of the connections that existed at searched. A search can take longer than the time between two lists.
+	files    map[uint32]sockets.File
+	searched time.Time
 	// err is why the last connection could not be closed.
 	err error
 }
@@ -64,7 +66,6 @@ func (c *closer) follow(o lease.Order, ttl time.Duration, now time.Time) {
 // plan queues the connections that are old enough. It is called after each list.
 func (c *closer) plan(l *ledger, now time.Time) {
 	c.queue = nil
-	c.files = nil
 	if c.share == 0 {
 		return
 	}
@@ -116,7 +117,8 @@ func (c *closer) step(l *ledger, now time.Time) (closed int) {
 		}
 		l.observe(current, time.Now())
 		isDue := isBetweenCalls(next)
-		if isDue && c.files == nil {
+		if isDue && c.searched.Before(next.noticed) {
+			c.searched = time.Now()
 			c.files = sockets.FindFiles()
 			isDue = false // that takes a while, so the connection needs another look
 		}

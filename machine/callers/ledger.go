@@ -39,8 +39,8 @@ type ledger struct {
 
 type connection struct {
 	sockets.TCP
-	// opened is when it was first known to exist, and seen when it was last listed.
-	opened, seen time.Time
+	// opened is when it was first known to exist, noticed when it was first listed, and seen when it was last listed.
+	opened, noticed, seen time.Time
 	// acksBefore is [sockets.TCP.AcksSent] at the last look before its latest data.
 	acksBefore uint32
 }
@@ -92,7 +92,7 @@ func (l *ledger) observe(s sockets.TCP, now time.Time) {
 	c := l.connections[s.ID.Cookie()]
 	isNew := c == nil
 	if isNew {
-		c = &connection{opened: now.Add(-max(s.SinceReceived, s.SinceSent))}
+		c = &connection{opened: now.Add(-max(s.SinceReceived, s.SinceSent)), noticed: now}
 		l.connections[s.ID.Cookie()] = c
 	}
 	if s.Received != c.Received {

@@ -44,8 +44,12 @@ func (c Call) Ago() time.Duration { return c.Idle.AsDuration() + c.To.Age.AsDura
 // Patience returns for how long a caller must be quiet before it counts as gone. That depends on how often it calls.
 func (c Call) Patience() time.Duration { return max(3*time.Second, 2*c.Pause.AsDuration()) }
 
-// IsActive reports whether the caller was still calling when its machine looked.
-func (c Call) IsActive() bool { return c.Idle.AsDuration() < min(c.Patience(), 2*time.Minute) }
+// IsActive reports whether the caller was still calling when its machine looked. One whose kept connection has ended is not.
+func (c Call) IsActive() bool {
+	idle := c.Idle.AsDuration()
+	hasLeft := c.Open == 0 && idle > Settle/2 && c.ConnectionAge.AsDuration() > idle+Settle
+	return !hasLeft && idle < min(c.Patience(), 2*time.Minute)
+}
 
 // Who names the caller.
 func (c Call) Who() string {
@@ -58,7 +62,7 @@ func (c Call) Who() string {
 // IsKept reports whether the caller's connection is from before clients were meant to stay away, which was so long ago.
 func (c Call) IsKept(withdrawn time.Duration) bool {
 	age := c.ConnectionAge.AsDuration()
-	return c.Open > 0 && age > withdrawn-Settle && age > c.Idle.AsDuration()+time.Second
+	return age > withdrawn-Settle && age > c.Idle.AsDuration()+time.Second
 }
 
 // How says why the caller still reaches an endpoint that was withdrawn so long ago.
