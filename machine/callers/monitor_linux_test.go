@@ -205,7 +205,7 @@ func TestAwaitQuietWaitsForAClientThatStillCalls(t *testing.T) {
 
 // BenchmarkSample reports the part of a core that watching takes, including the kernel's time.
 func BenchmarkSample(b *testing.B) {
-	for _, connections := range []int{0, 10_000} {
+	for _, connections := range []int{0, 9_500} { // both ends need a file, and many machines allow 20,000
 		b.Run(fmt.Sprint(connections), func(b *testing.B) {
 			s := newServer(b)
 			for i := range connections {
