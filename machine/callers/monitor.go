@@ -24,7 +24,7 @@ import (
 
 const (
 	// The time between two lists grows with the connections, which keeps their cost below 1 % of a core.
-	sampleEvery, perConnection = time.Second, 600 * time.Microsecond
+	sampleEvery, perConnection = time.Second, 1200 * time.Microsecond
 	// endingsPerSecond limits the short connections that are counted, and endingsBatch those that are read without a pause.
 	endingsPerSecond, endingsBatch = 200, 50
 	// An endpoint is reported after each list while it is withdrawn, and otherwise at these intervals.
