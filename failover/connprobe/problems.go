@@ -64,6 +64,11 @@ func (f Findings) LacksRegion() bool {
 	return slices.ContainsFunc(f.GetGaps(), func(gap string) bool { return strings.HasPrefix(gap, nothingTried) })
 }
 
+// LacksNameServers reports whether no replica of some region answers, so that its resolvers fail however they are configured.
+func (f Findings) LacksNameServers() bool {
+	return f.LacksRegion() || slices.ContainsFunc(f.dnsProblems(), func(p feature.Problem) bool { return p.Severity == feature.Error })
+}
+
 type pair struct{ from, to string }
 
 func pairOf(p *connprobepb.Path) pair { return pair{p.GetFrom(), p.GetRegion()} }
@@ -196,6 +201,11 @@ func (f Findings) dnsProblems() (problems []feature.Problem) {
 			Found:    "queries to " + all[0].GetAddress() + " fail: " + brief.List(failures, 3),
 			Action: "open that port for UDP and TCP in the firewalls on the way, and check that the replica runs and listens on that " +
 				"address; ignore this if the firewalls admit only the clients' resolvers",
+		}
+		if !slices.ContainsFunc(all, func(q *connprobepb.Query) bool { return q.GetFailure() != "" && q.GetFailure() != answeredRefused }) {
+			p.Expected = "it serves the same DNS zone as the other replicas"
+			p.Action = "set the same zone in the configuration of all replicas, and restart those that you change; if the zones " +
+				"are equal, check whether another DNS server has that address"
 		}
 		if worksFromElsewhere && !failsAtHome {
 			p.Severity = feature.Info

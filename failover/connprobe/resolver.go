@@ -32,6 +32,8 @@ type Resolver struct {
 	TTL uint32
 	// IsOfSystem is true if the machine's programs ask it for all names.
 	IsOfSystem bool
+	// MayLackReplicas is true if no replica of some region answers. The resolver may be one of that region.
+	MayLackReplicas bool
 }
 
 // ResolverReport has the results of [Resolver.Try]. Each text says what has failed, or is empty.
@@ -69,19 +71,29 @@ func (r Resolver) Try(ctx context.Context) ResolverReport {
 // Examine implements [feature.Snapshot]. It needs no facts.
 func (r ResolverReport) Examine(*feature.Facts) []feature.Examination {
 	var problems []feature.Problem
-	add := func(code problem.Code, severity, expected, found string) {
+	add := func(code problem.Code, severity, expected, found string) *feature.Problem {
 		problems = append(problems, feature.Problem{
 			Severity: severity, Code: code, Subject: "resolver " + r.Address, Expected: expected, Found: found,
 			Affects: feature.OfRegion(r.Region),
-			Action:  "configure it as this command prints it, for example: federator dns config unbound",
+			Action:  configureResolver,
 		})
+		return &problems[len(problems)-1]
 	}
 	if r.Forwarding != "" {
-		add(codeDNSUnreachable, feature.Error, "it forwards the zone "+r.Zone+" to the replicas",
+		p := add(codeDNSUnreachable, feature.Error, "it forwards the zone "+r.Zone+" to the replicas",
 			"a query from this machine for dns-version."+r.Zone+" failed: "+r.Forwarding)
+		switch r.Forwarding {
+		case refused:
+			p.Action = "nothing listens on that address, or a firewall rejects the port; start the resolver, or test it on its own " +
+				"machine with --probe-resolver 127.0.0.1. Unbound listens only on loopback until you set interface and access-control"
+		case answeredRefused:
+			p.Action = "allow this machine to query it, in Unbound with access-control; if that is allowed, " + configureResolver
+		default:
+			r.blameReplicas(p)
+		}
 	}
 	if r.Addresses != "" {
-		add(codeResolver, feature.Error, "it passes on private addresses, and answers both A and AAAA queries", r.Addresses)
+		r.blameReplicas(add(codeResolver, feature.Error, "it passes on private addresses, and answers both A and AAAA queries", r.Addresses))
 	}
 	if r.RefusesOtherNames {
 		add(codeResolver, feature.Error, "it also resolves names outside the federation", "it refuses them, as a replica does")
@@ -91,9 +103,20 @@ func (r ResolverReport) Examine(*feature.Facts) []feature.Examination {
 			fmt.Sprintf("it answers with a TTL of %d s, which delays every failover", r.AnsweredTTL))
 	}
 	if r.Uncached != "" {
-		add(codeResolver, feature.Warning, "it answers every query within a second, also while a replica is down", r.Uncached)
+		r.blameReplicas(add(codeResolver, feature.Warning, "it answers every query within a second, also while a replica is down", r.Uncached))
 	}
 	return []feature.Examination{{Name: Check, Problems: problems}}
+}
+
+const configureResolver = "configure it as this command prints it, for example: federator dns config unbound"
+
+// blameReplicas changes the problem of a failed query, if a correct resolver could fail in the same way.
+func (r Resolver) blameReplicas(p *feature.Problem) {
+	if r.MayLackReplicas {
+		p.Code = codeDNSUnreachable
+		p.Action = "no replica of some region answers, and without its replicas a resolver has only its last answers; repair " +
+			"those replicas first, and then probe again; see: federator status"
+	}
 }
 
 func (r Resolver) ask(ctx context.Context, name string, qtype uint16) (*mdns.Msg, error) {

@@ -202,6 +202,8 @@ const (
 	refused  = "refused"
 	timedOut = "timed out"
 	noRoute  = "no route, or rejected by a firewall"
+
+	answeredRefused = "answered REFUSED"
 )
 
 func describe(err error) string {

@@ -22,7 +22,8 @@ import (
 )
 
 var codeDiffers = problem.Declare("setting-differs", problem.Error|problem.Warning, "Replicas are configured differently",
-	"A field of the configuration [must agree between replicas](configuration.md#settings-that-must-agree), and does not.")
+	"A field of the configuration [must agree between replicas](configuration.md#settings-that-must-agree), and does not.",
+	problem.HurtsAsError)
 
 // Scope says among which replicas a setting must agree.
 type Scope string

@@ -72,7 +72,7 @@ func (a *app) probeFromReplicas(ctx context.Context, flags probeFlags, all *pb.C
 	}
 	problems := found.Examine(nil)[0].Problems
 	if flags.resolver != "" {
-		ofResolvers, err := a.probeResolvers(ctx, flags.resolver)
+		ofResolvers, err := a.probeResolvers(ctx, flags.resolver, found.LacksNameServers())
 		if err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func (a *app) probeFromReplicas(ctx context.Context, flags probeFlags, all *pb.C
 // systemResolvers is the value of --probe-resolver that stands for the name servers of this machine.
 const systemResolvers = "system"
 
-func (a *app) probeResolvers(ctx context.Context, which string) (problems []feature.Problem, err error) {
+func (a *app) probeResolvers(ctx context.Context, which string, mayLackReplicas bool) (problems []feature.Problem, err error) {
 	servers, err := a.NameServers(ctx)
 	if err != nil {
 		return nil, err
@@ -119,6 +119,8 @@ func (a *app) probeResolvers(ctx context.Context, which string) (problems []feat
 			Zone:       servers.GetZone(),
 			TTL:        servers.GetTtl(),
 			IsOfSystem: which == systemResolvers,
+
+			MayLackReplicas: mayLackReplicas,
 		}
 		problems = append(problems, resolver.Try(ctx).Examine(nil)[0].Problems...)
 		a.Progress("tested the resolver " + address)

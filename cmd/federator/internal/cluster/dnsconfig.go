@@ -10,11 +10,15 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/dns/resolverconfig"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/settingspb"
+	"github.com/federator/federator/internal/brief"
 )
 
 // dnsConfig is the JSON output of "dns config".
@@ -29,7 +33,7 @@ func (a *app) dnsConfigCmd() *cobra.Command {
 	programs := strings.Join(resolverconfig.Programs(), ", ")
 	cmd := &cobra.Command{
 		Use: "config PROGRAM", Short: "Print the configuration of a resolver or a proxy, with this region's addresses",
-		Args: usage.Args(cobra.ExactArgs(1)), ValidArgs: resolverconfig.Programs(),
+		Args: usage.Args(oneProgram), ValidArgs: resolverconfig.Programs(),
 		Long: `Print the tested configuration with which a program resolves the names of services. It keeps
 working while replicas are down. Its first line says where to put it. PROGRAM is one of:
 ` + programs + `. If you are free to choose, use unbound.
@@ -42,7 +46,7 @@ or remove replicas. For the pods of a Kubernetes cluster, use "federator dns ins
 			if !slices.Contains(resolverconfig.Programs(), program) {
 				return usage.Errorf("PROGRAM %.64q: expected one of %s", program, programs)
 			}
-			if isProxy := program == "nginx" || program == "haproxy"; !isProxy && (cmd.Flags().Changed("service") || cmd.Flags().Changed("port")) {
+			if !isProxy(program) && (cmd.Flags().Changed("service") || cmd.Flags().Changed("port")) {
 				return usage.Errorf("--service and --port are only for nginx and haproxy")
 			}
 			in, err := proxyTarget(service, port)
@@ -56,6 +60,15 @@ or remove replicas. For the pods of a Kubernetes cluster, use "federator dns ins
 	cmd.Flags().StringVar(&port, "port", "http=8080", "the port of that service's endpoints, as NAME=NUMBER")
 	return cmd
 }
+
+func oneProgram(_ *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return fmt.Errorf("expected one PROGRAM of %s", strings.Join(resolverconfig.Programs(), ", "))
+	}
+	return nil
+}
+
+func isProxy(program string) bool { return program == "nginx" || program == "haproxy" }
 
 func proxyTarget(service, port string) (in resolverconfig.Input, err error) {
 	if in.Service, err = catalog.ParseServiceName(service); err != nil {
@@ -99,6 +112,16 @@ func (a *app) printDNSConfig(ctx context.Context, program string, in resolvercon
 		return err
 	}
 	result := dnsConfig{Program: program, Configuration: text, Warnings: dnsConfigWarnings(program, servers)}
+	if isProxy(program) {
+		err := a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
+			warnings, err := proxyWarnings(ctx, agent, program, in)
+			result.Warnings = append(result.Warnings, warnings...)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
 	for _, warning := range result.Warnings {
 		a.Progress("warning: " + warning)
 	}
@@ -115,6 +138,37 @@ func dnsConfigWarnings(program string, servers *settingspb.NameServers) []string
 			"knows its clients; list them under clients in the services file, or use: federator dns config unbound")
 	}
 	return warnings
+}
+
+// proxyWarnings reports a service or a port that does not exist. That is no error, because the proxy may be set up first.
+func proxyWarnings(ctx context.Context, agent pb.OperatorClient, program string, in resolverconfig.Input) ([]string, error) {
+	var ports []string
+	for request := (&pb.EndpointsRequest{Service: in.Service.String(), Page: &pb.Page{}}); ; {
+		found, err := agent.Endpoints(ctx, request)
+		if status.Code(err) == codes.NotFound {
+			return []string{"--service: " + status.Convert(err).Message()}, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range found.GetEndpoints() {
+			for name, number := range e.GetPorts() {
+				if number == uint32(in.Port) && (name == in.PortName || program == "nginx") { // nginx uses only the number
+					return nil, nil
+				}
+				ports = append(ports, fmt.Sprintf("%s=%d", name, number))
+			}
+		}
+		if request.Page.After = found.GetNextPage(); request.Page.After == "" {
+			break
+		}
+	}
+	warning := fmt.Sprintf("--port: no endpoint of %s has the port %s=%d", in.Service, in.PortName, in.Port)
+	if len(ports) > 0 {
+		slices.Sort(ports)
+		warning += "; they have " + brief.List(slices.Compact(ports), 5)
+	}
+	return []string{warning}, nil
 }
 
 // resolveAll turns HOST:PORT into IP:PORT, because a resolver cannot look up its own servers.
