@@ -270,8 +270,10 @@ func (v *validator) ignoredCallers(at field, networks []string) {
 		return
 	}
 	for _, written := range networks {
-		if network, err := netip.ParsePrefix(written); err != nil || network.Bits() == 0 {
-			v.expect(at, "a network such as 10.0.9.0/24 or 10.0.9.7/32, which leaves some callers; found %.60q", written)
+		if network, err := netip.ParsePrefix(written); err != nil || network != network.Masked() {
+			v.expect(at, "a network such as 10.0.9.0/24, or 10.0.9.7/32 for one address; found %.60q", written)
+		} else if network.Bits() == 0 {
+			v.expect(at, "a smaller network than %s, which would hide every caller", network)
 		}
 	}
 }

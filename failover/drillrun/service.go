@@ -114,7 +114,7 @@ func (s *Service) startDrill(ctx context.Context, d catalog.Drill) (*pb.DrillInf
 	if len(unsafe) > 0 && !d.Forced {
 		return nil,
 			apierror.Unmet("UNSAFE", "the plan of this drill is unsafe: %s; "+
-				"the output of \"federator drill plan\" with the same flags shows what to fix, or pass --force, "+
+				"the output of \"federator drill plan\" for the same scope shows what to fix, or pass --force, "+
 				"which is recorded in the audit trail", strings.Join(brief.Most(unsafe, 5), "; "))
 	}
 	d.Forced = d.Forced && len(unsafe) > 0 // a safe drill keeps the protection of its rules

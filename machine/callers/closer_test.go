@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/mesh/sockets"
@@ -75,5 +76,22 @@ func TestLedgerExcusesOnlyTheConnectionsOfCheckCommands(t *testing.T) {
 		if l.end(sockets.TCP{Local: own, Remote: own, HasReceived: true}, time.Now()); len(l.peers) != want {
 			t.Errorf("expected %d callers, found %d", want, len(l.peers))
 		}
+	}
+}
+
+// A client that has followed an earlier evacuation must not seem to call so rarely that it is waited for during the next one.
+func TestLedgerDoesNotTakeAWithdrawalForAPause(t *testing.T) {
+	began := time.Now()
+	w := &watched{ledger: newLedger()}
+	w.Health = catalog.Healthy
+	call := sockets.TCP{Remote: netip.MustParseAddrPort("10.0.0.9:40000"), HasReceived: true, Moved: 100}
+	w.end(call, began)
+	for i, share := range []uint32{locality.Unit, 0} {
+		w.order.Share = share
+		w.noteWithdrawal(began.Add(time.Duration(i) * time.Minute))
+	}
+	w.end(call, began.Add(61*time.Second))
+	if got := w.peers[call.Remote.Addr()].pause(); got != 0 {
+		t.Errorf("the client's usual pause is %v, want none", got)
 	}
 }

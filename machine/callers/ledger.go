@@ -35,6 +35,8 @@ type ledger struct {
 	ignored []netip.Prefix
 	// excused is how many short connections from the machine itself may still be those of check commands.
 	excused float64
+	// restored is when the endpoint's last withdrawal ended.
+	restored time.Time
 }
 
 type connection struct {
@@ -105,6 +107,9 @@ func (l *ledger) observe(s sockets.TCP, now time.Time) {
 		return
 	}
 	p := l.peer(s.Remote.Addr())
+	if p.used.Before(l.restored) { // it has followed the withdrawal, which says nothing about how often it calls
+		p.used = time.Time{}
+	}
 	p.use(now.Add(-s.Idle()), c.opened)
 	p.bytes.add(moved, now)
 	if isNew {

@@ -232,6 +232,9 @@ func (w *watched) isBusy(now time.Time) bool {
 
 func (w *watched) noteWithdrawal(now time.Time) {
 	if w.order.Share < locality.Unit && w.Health.Available() {
+		if !w.withdrawn.IsZero() {
+			w.restored = now
+		}
 		w.withdrawn = time.Time{}
 	} else if w.withdrawn.IsZero() {
 		w.withdrawn = now

@@ -49,6 +49,9 @@ func (x *Service) List(ctx context.Context, s *arrivalspb.Selection) (*arrivalsp
 			return nil, apierror.Invalid("%.300s", err)
 		}
 	}
+	if name, err := catalog.ParseServiceName(s.GetService()); err == nil && x.Catalog.Service(name) == nil {
+		return nil, status.Errorf(codes.NotFound, "service %s does not exist; list them with: federator services", name)
+	}
 	if regions := x.Members.Regions(); s.GetRegion() != "" && !slices.Contains(regions, s.GetRegion()) {
 		return nil, apierror.Missing("region", s.GetRegion(), regions)
 	}

@@ -84,7 +84,8 @@ func (c Call) Advice(withdrawn time.Duration) string {
 	case withdrawn < Settle:
 		return ""
 	case !c.IsKept(withdrawn):
-		return "make the client resolve the name again: a JVM does so after 30 s, and nginx and HAProxy only if they have a resolver"
+		return "make the client resolve the name again: a JVM does so after 30 s, and nginx and HAProxy only " +
+			"with the settings that federator dns config prints"
 	case c.To.CannotClose != "":
 		return "the machine cannot close kept connections, because " + c.To.CannotClose
 	case c.To.Closing:

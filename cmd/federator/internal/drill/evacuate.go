@@ -309,6 +309,9 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 			p.Line("warning: the traffic from %s is not counted, because no reports arrive from there", strings.Join(missing, ", "))
 		}
 		for _, e := range all {
+			if e.GetCloseConnections() {
+				p.Line("machines close the kept connections of %s", evacuation.ScopeOf(e))
+			}
 			for _, text := range e.GetStillCalling() {
 				p.Line("%s", text)
 			}
@@ -328,6 +331,9 @@ func showStarted(p *output.Printer, e *pb.EvacuationInfo) {
 		p.Line("warning: some services still use %s, see IGNORED; --force overrides safety rules, but never removes a service's last endpoints", scope)
 	}
 	warnOfRegions(p, e.GetNotFollowedBy())
+	if e.GetCloseConnections() {
+		p.Line("machines will close its kept connections")
+	}
 	noteWhatStays(p, scope)
 	p.Line("to see what still reaches it, run: federator evacuate")
 }
