@@ -3,6 +3,7 @@
 package machines
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -208,10 +209,29 @@ func TestRealClientsAreSeenAndMoved(t *testing.T) {
 		suite.Full.Require(w)
 		w.newShop("lost", programs).testLoss()
 	})
+	w.run("maintenance", func(w site) {
+		suite.Full.Require(w)
+		keeping := slices.DeleteFunc(slices.Clone(programs), func(p program) bool { return p.habit != keeps })
+		w.newShop("maintained", keeping).testMaintenance()
+	})
 	w.run("clean stop", func(w site) {
 		suite.Full.Require(w)
 		w.newShop("stopped", programs).testCleanStop()
 	})
+}
+
+func (s *shop) testMaintenance() {
+	began := time.Now()
+	s.Admin("west", "maintenance", "start", s.west.Machine.Address(), "--reason", "test", "--close-connections")
+	for _, c := range s.clients {
+		s.Await(c.name+" to move", func() error {
+			if len(logged(c.Process, "east", began)) == 0 {
+				return errors.New("east has answered none of its calls")
+			}
+			return nil
+		})
+		s.Logf("%s: last call to west %s after the maintenance began", c.name, s.lastAtWest(c, began))
+	}
 }
 
 func (s *shop) testEvacuation() {
