@@ -66,10 +66,10 @@ func (g *group) rate(now, lastHeard time.Duration, senders int) float64 {
 	return min(full, max(minRegionRate*share, minPeerRate*peers))
 }
 
-// due calls send for each heartbeat that has become due within elapsed. send must note it with [peer.send], which takes its credit.
+// due calls send for each heartbeat that has become due within elapsed.
 func (g *group) due(now, elapsed, lastHeard time.Duration, senders int, send func(*peer)) {
 	g.credit = min(g.credit+g.rate(now, lastHeard, senders)*elapsed.Seconds(), maxBurst)
-	for g.credit >= 1 {
+	for range int(g.credit) { // [peer.send] takes the credit
 		send(g.pick(now, lastHeard))
 	}
 }
@@ -98,6 +98,7 @@ func (c *cluster) lastHeard() time.Duration { return max(c.known, c.replied) }
 func (o *observer) setClusters(now time.Duration, replicas []catalog.Replica) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	replicas = slices.DeleteFunc(slices.Clone(replicas), func(r catalog.Replica) bool { return r.Cluster == "" }) // only addresses
 	own := ""
 	last, shared := map[string]string{}, map[string]bool{} // by region
 	for _, r := range replicas {

@@ -61,3 +61,16 @@ func TestSilentClustersIgnorePacketLoss(t *testing.T) {
 		sim.expectSilentClusters(t, "with 20 % loss", nil)
 	}
 }
+
+// A replica that has moved is listed twice for a while: with its record, and with only its new addresses.
+func TestReplicaWithoutAClusterAddsNone(t *testing.T) {
+	sim := newSimNetwork(anySeed, []string{"eu", "us"}, 1)
+	o := sim.observers[NodeName{"eu", "r0"}]
+	o.setClusters(0, []catalog.Replica{
+		{Region: "eu", Name: "r0", Cluster: "eu"}, {Region: "us", Name: "r0", Cluster: "us"}, {Region: "us", Name: "r0"},
+	})
+	sim.run(t, time.Second)
+	if len(o.clusters) != 0 {
+		t.Errorf("got the clusters %v, want none, because each region has one", o.clusters)
+	}
+}
