@@ -176,7 +176,7 @@ func TestEveryVerbThatIsGrantedIsUsedByTheCode(t *testing.T) {
 	}
 	for role, values := range granted {
 		for _, n := range of(rulesOf(t, role, values)) {
-			if used[n] == "" {
+			if used[n] == "" && n.resource != "endpointslices/restricted" { // OpenShift checks it within the write of a slice
 				t.Errorf("%s: %s %s.%s is granted, and no code in kube asks for it", role, n.verb, n.resource, n.group)
 			}
 		}
@@ -190,7 +190,7 @@ func TestNothingIsGrantedThatNobodyNeeds(t *testing.T) {
 			"httproutes", "httproutes/status", "grpcroutes", "grpcroutes/status", "referencegrants", "trafficpolicies", "trafficpolicies/status", "telemetrypolicies", "telemetrypolicies/status",
 			"accesspolicies", "accesspolicies/status", "mtlspolicies", "mtlspolicies/status", "rollouts", "rollouts/status", "customresourcedefinitions",
 			"namespacepolicies", "namespacepolicies/status", "federationpolicies", "federationpolicies/status", "egressgateways", "egressgateways/status",
-			"evacuations", "evacuations/status"},
+			"evacuations", "evacuations/status", "endpointslices/restricted"},
 		"Role": {"secrets", "configmaps", "statefulsets", "leases"},
 	} {
 		granted := rules(t, kind)

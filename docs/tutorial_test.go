@@ -12,12 +12,14 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/envoy"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/must"
 )
 
 // tutorialStep is a command of the tutorial, and the output that the page shows for it.
@@ -30,7 +32,8 @@ func tutorialSteps(t *testing.T) []tutorialStep {
 		for _, text := range strings.Split("\n"+block, "\n$ ")[1:] {
 			command, output, _ := strings.Cut(strings.ReplaceAll(text, "\\\n", ""), "\n")
 			if strings.HasSuffix(command, "<<END") {
-				command, output, _ = strings.Cut(text, "\nEND\n")
+				command, output, _ = strings.Cut(text, "\nEND")
+				output = strings.TrimPrefix(output, "\n")
 				command += "\nEND"
 			}
 			steps = append(steps, tutorialStep{command, output})
@@ -112,6 +115,8 @@ var readOnly = regexp.MustCompile(`^(dig|federator resolve|federator check|feder
 type terminal struct {
 	dir, programDir string
 	exports         string
+	// jobs are the programs in the background.
+	jobs []*exec.Cmd
 }
 
 func (term *terminal) command(ctx context.Context, line string) *exec.Cmd {
@@ -148,6 +153,7 @@ func (term *terminal) start(t *testing.T, line, ready string) (output string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // the error is that of the canceled context
+	term.jobs = append(term.jobs, cmd)
 	await.Until(t, time.Minute, line+" to be ready", func() error {
 		output = page(t, log.Name())
 		if !strings.Contains(output, ready) {
@@ -205,6 +211,7 @@ func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 	guide := term.start(t, blocks(page(t, "tutorial.md"), "sh")[0], "Press Ctrl-C")
 	own := fromGuide(t, guide)
 	term.tryGateway(t)
+	term.jobs = nil // those run in other terminals
 	for _, step := range steps {
 		step.command = strings.TrimPrefix(own.Replace(step.command), "sudo ")
 		switch {
@@ -214,6 +221,13 @@ func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
 			term.start(t, strings.TrimSuffix(step.command, " &"), "msg=registered")
 		case strings.HasSuffix(step.command, " &"):
 			term.start(t, strings.TrimSuffix(step.command, " &"), strings.TrimSpace(step.output))
+		case step.command == "kill $(jobs -p)":
+			for _, job := range term.jobs {
+				must.OK(t, job.Process.Signal(syscall.SIGTERM))
+			}
+			for _, job := range term.jobs {
+				_ = job.Wait() // the client ends by the signal
+			}
 		case strings.HasPrefix(step.command, "export "):
 			term.exports += step.command + "\n"
 		case readOnly.MatchString(step.command):

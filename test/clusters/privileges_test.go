@@ -131,7 +131,7 @@ func TestEverythingThatIsGrantedIsUsedAndNothingElseIsAskedFor(t *testing.T) {
 			ofRoutes := g.group == "gateway.networking.k8s.io" || g.group == "apiextensions.k8s.io" ||
 				slices.Contains([]string{"trafficpolicies/status", "telemetrypolicies/status", "accesspolicies/status", "mtlspolicies/status", "rollouts/status",
 					"namespacepolicies/status", "federationpolicies/status", "egressgateways/status", "evacuations/status"}, g.resource)
-			unusable := !signs && g.group == "certificates.k8s.io"
+			unusable := !signs && g.group == "certificates.k8s.io" || g.resource == "endpointslices/restricted" // only OpenShift checks it
 			if !ofRoutes && !unusable && g.resource != "signers" && g.verb+" "+g.resource != "create clustertrustbundles" {
 				unused[g] = true
 			}
