@@ -211,7 +211,8 @@ func TestNoOptionMakesMoreRequestsFailThanPlainFailover(t *testing.T) {
 // A new field of a policy must be added to options, or be exempted here.
 func TestEveryPolicyFieldIsComparedWithPlainFailover(t *testing.T) {
 	covered := map[string]bool{"failoverRegions": true, "panicThresholdPercent": true, "outsideTraffic": true, "testRequest": true}
-	covered["inherit"] = true // the catalog has applied it
+	covered["closeConnections"], covered["ignoreCallers"] = true, true // they change no resolution
+	covered["inherit"] = true                                          // the catalog has applied it
 	for _, o := range options {
 		covered[o.name] = true
 	}

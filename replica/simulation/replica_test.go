@@ -113,6 +113,8 @@ func (r *replica) openGossip() error {
 		Starting:    r.members.IsStarting,
 		ApplyHealth: func(d catalog.HealthDelta) []catalog.HealthChange { return r.catalog.ApplyHealth(d, time.Now()) },
 		Pending:     r.catalog.PendingHealth, Digest: r.catalog.HealthDigests,
+		OnReach: func(gossip.Reach) { wait.Wake(r.observer.Changed) },
+		OnRTT:   func(string, time.Duration) { wait.Wake(r.observer.Changed) },
 	})
 	r.observer = reachability.New(r.catalog, r, refuseProbe, discard)
 	return err
