@@ -336,6 +336,7 @@ func (r *replica) decisions() string {
 	policy, _ := in.Conditions.Policy(in.Service.Name)
 	decisions := ir.AsJSON([]any{
 		policy.Ramp, policy.Safety, policy.Failback, policy.OutsideTraffic, policy.SkipsProbes(), policy.TestRequest, policy.Inherit,
+		policy.ClosesConnections(), policy.IgnoredNetworks(),
 		in.Service.Traffic.ServiceObjective(),
 	})
 	if policy.Capacity != nil {

@@ -78,7 +78,8 @@ var samples = map[string]string{
 	"Capacity.requestsPerEndpoint": `[10, 1000]`, "Failback.after": `[1m, 2m]`,
 	"OutsideTraffic.regions": `[[r, east], [r, west]]`, "OutsideTraffic.providerDelay": `[1m, 2m]`,
 	"LoadQuery.prometheus": `[a, b]`, "LoadQuery.query": `[a, b]`,
-	"TestRequest.port": `[80, 81]`, "TestRequest.path": `[/a, /b]`, "TestRequest.contains": `[a, b]`, "TestRequest.timeout": `[1s, 2s]`,
+	"Policy.ignoreCallers": `[[10.0.0.0/24], [10.0.1.0/24]]`,
+	"TestRequest.port":     `[80, 81]`, "TestRequest.path": `[/a, /b]`, "TestRequest.contains": `[a, b]`, "TestRequest.timeout": `[1s, 2s]`,
 	"Capacity.unreportedDemand": `[[{from: r, requestsPerSecond: 1}], [{from: r, requestsPerSecond: 1000}]]`,
 	"Safety.minRegions":         `[1, 3]`, "Safety.minEndpointsPercent": `[1, 99]`, "Safety.gates": `[[a], [b]]`,
 }
