@@ -127,7 +127,7 @@ func (p *Publisher) emitKnownHealth(in scope) {
 			switch {
 			case !probed || h == catalog.Unknown: // the prober has no result
 			case h == b.Health[i] || b.Health[i] == catalog.Draining: // the catalog agrees, or a probe must not override it
-			case !prober.IsSettled(key):
+			case !prober.IsSettled(key), h == catalog.Healthy && p.formerOwnerFailed(key):
 				// The catalog has a result of a former owner that this replica's probes have not contradicted. To assert the
 				// prober's older health could bring a failed endpoint back. If later probes do contradict it, verify corrects it.
 				p.mu.Lock()
@@ -240,4 +240,14 @@ func (p *Publisher) reemit() {
 	if assigned {
 		p.broadcast(again)
 	}
+}
+
+// formerOwnerFailed reports whether a former owner, which may still be probing, has just gossiped a failure of an endpoint. That
+// can be newer than this replica's latest probe.
+func (p *Publisher) formerOwnerFailed(key probe.Key) bool {
+	owned, _ := p.ownership()
+	return slices.ContainsFunc(p.Catalog.PendingHealth(p.Self.Cluster), func(c catalog.HealthChange) bool {
+		isFormer := c.Version.Term < owned.term && c.Version.Term%termStep == 0
+		return isFormer && c.Service == key.Set.Service && c.Endpoint == key.Endpoint && c.Health == catalog.Unhealthy
+	})
 }
