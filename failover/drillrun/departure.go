@@ -96,7 +96,9 @@ func (r *Runner) watchDeparture(ctx context.Context, w *callWatch) {
 // OnlyReportingClients returns the services whose load reports have all calls, as far as that is known. Those are the services
 // that require mTLS, and those that have reported calls, no kept name, and no lookup in any region in the last hour.
 func (r *Runner) OnlyReportingClients(ctx context.Context) map[catalog.ServiceName]bool {
-	traffic, lookedUp, cond := r.MeasuredTraffic(), r.LookedUpAnywhere(ctx), r.Catalog.Conditions()
+	traffic := r.MeasuredTraffic()
+	lookedUp := r.LookedUpAnywhere(ctx)
+	cond := r.Catalog.Conditions()
 	keepsName := func(b catalog.Backend) bool { return b.Set.KeptName() != "" }
 	only := map[catalog.ServiceName]bool{}
 	for _, s := range r.Catalog.Services() {
@@ -132,7 +134,8 @@ func (d *departureWatch) note(view arrivals.View, world *whatif.World, scope cat
 			continue
 		}
 		found := view.Of(s, scope)
-		if service.unseen = found.Unseen; found.Unseen == "" {
+		service.unseen = found.Unseen
+		if found.Unseen == "" {
 			service.seenUntil = now
 			for _, e := range found.Endpoints {
 				service.seenUntil = wait.Earliest(service.seenUntil, now.Add(-e.Age.AsDuration()))

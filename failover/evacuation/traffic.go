@@ -121,7 +121,8 @@ func (m *measurements) describe(e *pb.EvacuationInfo, services []*catalog.Servic
 func reaching(scope catalog.Scope, reported map[loadreport.Place]loadreport.Arriving) map[catalog.ServiceName]loadreport.Arriving {
 	sums := map[catalog.ServiceName]loadreport.Arriving{}
 	for at, traffic := range reported {
-		if sum := sums[at.Service]; scope.Contains(at.Region, at.Cluster, at.Zone) {
+		if scope.Contains(at.Region, at.Cluster, at.Zone) {
+			sum := sums[at.Service]
 			sum.RequestsPerSecond += traffic.RequestsPerSecond
 			sum.Open += traffic.Open
 			sums[at.Service] = sum

@@ -77,7 +77,8 @@ func (p *peer) send(now time.Duration, clock int64, nonce uint64) (q heartbeatRe
 			continue
 		}
 		g.credit = max(g.credit-1, 0)
-		// Every sibling gets heartbeats, even a dead one. Those must not keep a cluster silent of which one replica has returned.
+		// Every replica of the local region gets heartbeats, even a dead one. Those heartbeats must not keep
+		// its cluster unreachable after another replica of that cluster has returned.
 		if g == p.region || !g.state.Silent || now-p.lastHeard < answeringWindow {
 			g.window.Send(now)
 		}

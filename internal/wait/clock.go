@@ -18,7 +18,7 @@ const (
 // Clock measures the time in which this process runs. Use it for every silence or timeout that is held against someone else.
 //
 // A process that is stopped, throttled or swapped out finds an ordinary deadline expired before it has read the answer, or even sent
-// the request. So the clock keeps one timer, and stands still for as long as that timer is overdue. Whoever measures calls
+// the request. So the clock keeps one timer, and does not advance while that timer is overdue. Whoever measures calls
 // [Clock.Watch] with the most that a pause may cost, and the timer fires at the shortest such step. A pause of any length then
 // counts as one step at most, while a process that runs at all still reaches every timeout. A clock that is not watched has no timer.
 //
@@ -63,7 +63,7 @@ func (c *Clock) Now() time.Duration {
 	return c.read().Sub(c.start) - c.paused
 }
 
-// Paused returns how long the clock has stood still in total.
+// Paused returns for how long the process has been paused in total.
 func (c *Clock) Paused() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

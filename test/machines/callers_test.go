@@ -14,7 +14,8 @@ import (
 // loggingServerRole answers with its region. It prints the time and the client of each request, except for checks and tests.
 var loggingServerRole = world.Role{Name: "logging-server", Run: func(args []string) error {
 	answer := func(w http.ResponseWriter, r *http.Request) {
-		if client, _, _ := net.SplitHostPort(r.RemoteAddr); r.Method == http.MethodPost {
+		if r.Method == http.MethodPost {
+			client, _, _ := net.SplitHostPort(r.RemoteAddr)
 			fmt.Println(time.Now().UnixMilli(), client)
 		}
 		_, _ = io.WriteString(w, args[0])

@@ -44,7 +44,9 @@ func (a *app) askConnections(ctx context.Context, conn grpc.ClientConnInterface,
 }
 
 // addConnections follows an empty table of requests with the current callers that machines see.
-func (a *app) addConnections(ctx context.Context, conn grpc.ClientConnInterface, p *output.Printer, request *loadpb.TopRequest, r *loadpb.TopResponse) {
+func (a *app) addConnections(
+	ctx context.Context, conn grpc.ClientConnInterface, p *output.Printer, request *loadpb.TopRequest, r *loadpb.TopResponse,
+) {
 	const maxShown = 15
 	filter := request.GetFilter()
 	if len(r.GetRows()) > 0 || request.GetSaturation() || filter.GetCaller() != "" || filter.GetClientRegion() != "" {
