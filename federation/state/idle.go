@@ -39,7 +39,8 @@ type idleTransport struct {
 	every   time.Duration // the interval between heartbeats
 
 	mu        sync.Mutex
-	lastIndex uint64 // of the log, or 0 after the leadership has ended
+	lastIndex uint64        // of the log, or 0 after the leadership has ended
+	ended     chan struct{} // closed and replaced whenever a leadership ends
 	followers map[raft.ServerID]*contact
 }
 
@@ -59,6 +60,7 @@ func newIdleTransport(t *voteTransport, o *Options) *idleTransport {
 		voteTransport: t,
 		running:       o.Running,
 		every:         min(o.Timing.Heartbeat, o.Timing.Lease, defaultHeartbeat) / heartbeatsPerTimeout,
+		ended:         make(chan struct{}),
 		followers:     map[raft.ServerID]*contact{},
 	}
 }
@@ -69,9 +71,7 @@ func (t *idleTransport) AppendEntries(
 ) error {
 	var wasHeld bool
 	if isHeartbeat(request) {
-		delay := t.untilHeartbeat(id)
-		time.Sleep(delay)
-		wasHeld = delay > 0
+		wasHeld = t.holdHeartbeat(id)
 	} else {
 		wasHeld = t.hold(id, request)
 	}
@@ -97,15 +97,21 @@ func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 	return r.PrevLogEntry == 0 && r.LeaderCommitIndex == 0 && len(r.Entries) == 0
 }
 
-// untilHeartbeat returns how long a heartbeat may wait. It does not if that would make it overdue, as after a failure.
-func (t *idleTransport) untilHeartbeat(id raft.ServerID) time.Duration {
+// holdHeartbeat waits for the next tick, and reports whether it has waited. It does not if that would make the heartbeat overdue, as
+// after a failure.
+func (t *idleTransport) holdHeartbeat(id raft.ServerID) bool {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	tick := t.running.UntilPoll(t.every)
-	if c := t.followers[id]; c == nil || t.lastIndex == 0 || time.Since(c.lastHeartbeat)+tick >= t.every+lateHeartbeat {
-		return 0
+	tick, ended, c := t.running.UntilPoll(t.every), t.ended, t.followers[id]
+	mayWait := c != nil && t.lastIndex > 0 && time.Since(c.lastHeartbeat)+tick < t.every+lateHeartbeat
+	t.mu.Unlock()
+	if !mayWait {
+		return false
 	}
-	return tick
+	select {
+	case <-time.After(tick):
+	case <-ended:
+	}
+	return true
 }
 
 // isOnlyCommit reports whether a request says no more than that the follower's whole log is committed.
@@ -181,7 +187,13 @@ func (t *idleTransport) setLastIndex(index uint64) {
 }
 
 // endLeadership ends all waits, and lets no further request wait until the log grows.
-func (t *idleTransport) endLeadership() { t.setLastIndex(0) }
+func (t *idleTransport) endLeadership() {
+	t.setLastIndex(0)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	close(t.ended)
+	t.ended = make(chan struct{})
+}
 
 // announcedLog calls grows before it stores new entries. That releases the requests that [idleTransport] holds back, so their round
 // trip overlaps with the disk write.

@@ -144,16 +144,20 @@ func TestIdleTransportSurvivesStuckHeartbeat(t *testing.T) {
 	})
 }
 
-// An idle leader holds back redundant requests for up to a second. When only Raft is shut down, as in a replica that halts, such a
-// request must neither delay the shutdown nor be sent.
+// An idle leader holds back heartbeats and redundant requests. When only Raft is shut down, as in a replica that halts, they must
+// neither delay the shutdown nor be sent, at whichever point of their wait that happens.
 func TestIdleTransportDoesNotDelayEndOfLeadership(t *testing.T) {
-	withIdlePair(t, func(p idlePair) {
-		began, before := time.Now(), p.sent.requests.Load()
-		if err := p.leader.raft.Shutdown().Error(); err != nil || time.Since(began) > 0 {
-			p.Errorf("Raft took %s of virtual time to end: %v", time.Since(began), err)
-		}
-		if late := p.sent.requests.Load() - before; late > 0 {
-			p.Errorf("expected a former leader to send nothing, found %d requests", late)
-		}
-	})
+	for pause := time.Duration(0); pause < 200*time.Millisecond; pause += 25 * time.Millisecond {
+		withIdlePair(t, func(p idlePair) {
+			time.Sleep(pause)
+			synctest.Wait() // for a heartbeat that is due at this very moment
+			began, before := time.Now(), p.sent.requests.Load()
+			if err := p.leader.raft.Shutdown().Error(); err != nil || time.Since(began) > 0 {
+				p.Errorf("after %s, Raft took %s of virtual time to end: %v", pause, time.Since(began), err)
+			}
+			if late := p.sent.requests.Load() - before; late > 0 {
+				p.Errorf("after %s, expected a former leader to send nothing, found %d requests", pause, late)
+			}
+		})
+	}
 }
