@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // The kinds of objects that describe east-west gateways. Only the region in an object's name may write it.
@@ -47,6 +49,8 @@ type Gateway struct {
 	Advertise []string `json:"advertise,omitempty"`
 	// Withdrawn is set by the region's leader while the gateway is draining or does not answer.
 	Withdrawn bool `json:"withdrawn,omitempty"`
+	// Balances is set once the gateway has accepted a configuration that supports balancing lanes.
+	Balances bool `json:"balances,omitempty"`
 }
 
 // GatewayKey returns the key of a gateway's object. The name is REGION/NAME.
@@ -92,6 +96,8 @@ type GatewayPool struct {
 	// Gateways is ordered by name, and never empty.
 	Gateways   []Gateway
 	Generation TunnelGeneration
+	// Balances is true if the gateways support balancing lanes, whichever of the region's replicas they connect to.
+	Balances bool
 }
 
 // Advertised returns the addresses that the gateways of other networks dial, in order. It leaves out
@@ -148,6 +154,12 @@ func (c *Catalog) gatewayPools(gateways []*Object, networkOfRegion map[string]st
 		}
 		if p := pools[region]; len(p.Gateways) < MaxGateways {
 			p.Gateways = append(p.Gateways, *g)
+		}
+	}
+	for region, p := range pools {
+		p.Balances = !slices.ContainsFunc(p.Gateways, func(g Gateway) bool { return !g.Balances && !g.Withdrawn })
+		for _, r := range c.records.regions[region].byKind[RecordReplica] {
+			p.Balances = p.Balances && r.Replica.MaxProtocol >= raftprotocol.KeptConnections
 		}
 	}
 	return pools

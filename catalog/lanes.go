@@ -10,6 +10,10 @@ import (
 
 // Clients cannot dial an endpoint in another network. They dial a port of a local gateway instead, which tunnels the connection to
 // that endpoint. Such a forwarding is a lane. It names the endpoint by its slot, a small number that is stable within its set.
+//
+// A balancing lane leads to all preferred endpoints of a set instead, and the remote gateway chooses one for each connection. It is for
+// the readers of EndpointSlices, many of which keep only one port for each address. Its slot is above [MaxSlots], so that release
+// 0.7.0 ignores it. A set can have several, because kube-proxy weighs a cluster by its number of addresses and ports.
 
 // KindLanes is the kind of a [LanePage]. See [LanePageKey] for its name.
 const KindLanes ObjectKind = "lanes"
@@ -18,6 +22,8 @@ const KindLanes ObjectKind = "lanes"
 const (
 	// MaxSlots is the highest [Endpoint.Slot].
 	MaxSlots = 32
+	// MaxBalancingLanes is the limit for one port of a set. With two ports each, they offer as many ports as the slots do.
+	MaxBalancingLanes = MaxSlots / 2
 	// FirstLanePort and LastLanePort bound the ports of all lanes.
 	FirstLanePort = 10240
 	LastLanePort  = 32767
@@ -34,6 +40,9 @@ type LaneTarget struct {
 	Port uint16 `json:"port"`
 	Slot uint8  `json:"slot"`
 }
+
+// Balances reports whether the target is that of a balancing lane.
+func (t LaneTarget) Balances() bool { return t.Slot > MaxSlots }
 
 // LaneState is a step in the life of a lane.
 type LaneState string
@@ -91,7 +100,7 @@ func ReadLanes(region string, o *Object) []Lane {
 
 func (l *Lane) valid() bool {
 	validNumber := l.Number >= FirstLanePort && l.Number < LastLanePort && l.Number%2 == 0
-	validSlot := l.Slot >= 1 && l.Slot <= MaxSlots
+	validSlot := l.Slot >= 1 && l.Slot <= MaxSlots+MaxBalancingLanes
 	return validNumber && validSlot && l.Port != 0 && l.Service.Validate() == nil && ValidateCluster(l.Cluster) == nil
 }
 
@@ -111,6 +120,27 @@ func (l *SetLanes) Number(port uint16, slot uint8) uint16 {
 		return 0
 	}
 	return l.numbers[portSlot{port, slot}]
+}
+
+// BalancingPorts returns both ports of each balancing lane to a TCP port of the set, in a fixed order. l may be nil.
+func (l *SetLanes) BalancingPorts(port uint16) (ports []uint16) {
+	for slot := uint8(MaxSlots + 1); l.Number(port, slot) != 0; slot++ {
+		ports = append(ports, l.Number(port, slot), l.Number(port, slot)+1)
+	}
+	return ports
+}
+
+// Preference ranks endpoint i by how likely it is to serve. Of the endpoints behind a lane, a gateway uses those that rank highest.
+func (b *Backend) Preference(i int) int {
+	switch health := b.Health[i]; {
+	case health == Healthy || health == Unknown:
+		return 3
+	case health == Degraded:
+		return 2
+	case !b.Closed(i):
+		return 1
+	}
+	return 0
 }
 
 // IndexLanes groups the open lanes by set.

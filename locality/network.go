@@ -30,7 +30,12 @@ type Remote struct {
 type remotePath struct {
 	network string
 	path    catalog.Path
-	lanes   *catalog.SetLanes
+	backend *catalog.Backend
+}
+
+// Backend returns the endpoint's set, with its health and its lanes. The caller must not change it.
+func (r *Remote) Backend() *catalog.Backend {
+	return r.via.backend
 }
 
 // Entrances returns the addresses of the lane to a TCP port of the endpoint's own service, on at most
@@ -40,7 +45,7 @@ func (r *Remote) Entrances(servicePort uint16, n int) []netip.AddrPort {
 	if r.via == nil {
 		return nil
 	}
-	return r.via.path.Entrances(r.via.lanes.Number(servicePort, r.slot), n)
+	return r.via.path.Entrances(r.via.backend.Lanes.Number(servicePort, r.slot), n)
 }
 
 // AppendTargets appends the addresses that a client of [Input.Port] connects to in order to reach the
@@ -213,5 +218,5 @@ func (p *plan) remotePathTo(b *catalog.Backend) *remotePath {
 	if !p.view.remote(b.Region) {
 		return nil
 	}
-	return &remotePath{network: p.view.topology.NetworkOf(b.Region), path: p.view.path(b.Region), lanes: b.Lanes}
+	return &remotePath{network: p.view.topology.NetworkOf(b.Region), path: p.view.path(b.Region), backend: b}
 }

@@ -19,8 +19,8 @@ import (
 
 // The parts of a request.
 const (
-	// SlotHeader holds a [catalog.Endpoint.Slot], in decimal.
-	SlotHeader = "federator-slot"
+	// SlotHeader holds a [catalog.Endpoint.Slot], in decimal, or AnySlot, which lets the remote gateway choose.
+	SlotHeader, AnySlot = "federator-slot", "any"
 	// ReceivedHeader holds the number of bytes that the caller had sent when its tunnel was opened. It may be missing.
 	ReceivedHeader = "federator-received"
 	// RegionHeader tells a local gateway to which region it should pass a probe.

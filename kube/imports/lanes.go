@@ -18,7 +18,7 @@ import (
 //
 // All endpoints of an EndpointSlice have the same ports, so each slot needs a slice of its own.
 //
-// Slices always use the first port of a lane. The second one exists to make xDS clients reconnect,
+// Slices always use the first port of a slot's lane. The second one exists to make xDS clients reconnect,
 // but kube-proxy never moves a connection, so changing ports would only cost writes.
 
 // topology returns the federation's networks, or nil if it has none.
@@ -72,11 +72,15 @@ func (in *Input) laneOf(e *locality.Endpoint, class portClass, index int) uint16
 
 // entrancesOf returns the address of a remote endpoint's lane on every usable gateway, the preferred gateway first.
 func (in *Input) entrancesOf(e *locality.Endpoint, class portClass, index int) []netip.AddrPort {
-	port := in.Service.Ports[index].Number
+	return e.Remote.Entrances(in.remotePort(e, class, index), catalog.MaxGateways)
+}
+
+// remotePort returns the port of a remote endpoint's own service to which a port of the class leads.
+func (in *Input) remotePort(e *locality.Endpoint, class portClass, index int) uint16 {
 	if class.split != 0 { // the endpoint belongs to a backend of the split, whose port may differ
-		port = e.Remote.ServicePort
+		return e.Remote.ServicePort
 	}
-	return e.Remote.Entrances(port, catalog.MaxGateways)
+	return in.Service.Ports[index].Number
 }
 
 // entrance is how one remote endpoint is listed.

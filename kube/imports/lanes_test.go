@@ -19,6 +19,8 @@ var udp = catalog.Port{Name: "dns", Protocol: catalog.UDP, Number: 53}
 type networked struct {
 	*store
 	lanes map[catalog.LaneTarget]uint16
+	// balancers is the number of balancing lanes for each port. With 0, the gateways are those of release 0.7.0.
+	balancers int
 }
 
 func newNetworked(t testing.TB, backends ...catalog.Backend) *networked {
@@ -47,6 +49,9 @@ func (n *networked) setGateways(addresses ...string) {
 		t.Pools["us-west"].Gateways = append(t.Pools["us-west"].Gateways, catalog.Gateway{Name: a, Address: netip.MustParseAddr(a)})
 		t.Health[a] = catalog.GatewayHealth{State: catalog.GatewayReady, Reaches: map[string]bool{"us-east": true, "eu-central": true}}
 	}
+	for _, pool := range t.Pools {
+		pool.Balances = n.balancers > 0
+	}
 	n.in.Conditions.Topology = t.WithPaths()
 }
 
@@ -73,14 +78,17 @@ func (n *networked) openLanes(s *catalog.Service) {
 	for i := range s.Backends {
 		b := &s.Backends[i]
 		var lanes []catalog.Lane
+		var slots []uint8
 		for j := 0; b.Region != "us-west" && !b.Set.Headless && j < len(b.Set.Endpoints); j++ {
 			b.Set.Endpoints[j].Slot = uint8(j%catalog.MaxSlots + 1)
+			slots = append(slots, b.Set.Endpoints[j].Slot)
+			if j < n.balancers {
+				slots = append(slots, uint8(catalog.MaxSlots+1+j))
+			}
+		}
+		for _, slot := range slots {
 			for _, p := range b.Set.Ports {
-				target := catalog.LaneTarget{
-					SetKey: catalog.SetKey{Cluster: b.Set.Cluster, Service: s.Name},
-					Port:   p.Number,
-					Slot:   b.Set.Endpoints[j].Slot,
-				}
+				target := catalog.LaneTarget{SetKey: catalog.SetKey{Cluster: b.Set.Cluster, Service: s.Name}, Port: p.Number, Slot: slot}
 				if p.Protocol != catalog.TCP {
 					continue
 				}
@@ -99,6 +107,7 @@ type destination struct {
 	Local            bool // a pod in this network
 	Service, Cluster string
 	Port             uint16
+	Balancing        bool   // the lane leads to all pods of the cluster
 	Broken           string // why the address leads nowhere
 }
 
@@ -127,8 +136,8 @@ func (n *networked) destination(at netip.AddrPort) destination {
 		return destination{Broken: "dead gateway"}
 	}
 	for target, number := range n.lanes {
-		if number == at.Port() {
-			return destination{Service: target.Service.Name, Cluster: target.Cluster, Port: target.Port}
+		if number == at.Port() || number+1 == at.Port() && target.Balances() {
+			return destination{Service: target.Service.Name, Cluster: target.Cluster, Port: target.Port, Balancing: target.Balances()}
 		}
 	}
 	return destination{Broken: "unknown lane"}
@@ -401,6 +410,7 @@ func TestPlansWithLanesSettleAndListOnlyWorkingGateways(t *testing.T) {
 	})
 	rapid.Check(t, func(rt *rapid.T) {
 		n := newNetworked(t, remotePods(1))
+		n.balancers = rapid.IntRange(0, catalog.MaxBalancingLanes).Draw(rt, "balancing lanes")
 		n.setRegionWeights(map[string]uint32{"us-west": rapid.Uint32Range(1, 9).Draw(rt, "weight"), "us-east": 5})
 		for range 2 {
 			n.setGateways([]string{"192.0.2.1", "192.0.2.2", "192.0.2.3"}[rapid.IntRange(0, 2).Draw(rt, "lost"):]...)

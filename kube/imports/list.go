@@ -102,6 +102,7 @@ func (c *chooser) choose(in *Input, class portClass, only *onePort) selection {
 		return c.headless()
 	}
 	c.assignEntrances(in, class) // an endpoint in another network is listed as a port of a local gateway
+	c.useBalancingLanes(in, only.targets)
 	var s selection
 	if in.onePort {
 		s = c.balancedOnOnePort(only)

@@ -91,7 +91,7 @@ func TestNoProxyUsesAnEvacuatedCluster(t *testing.T) {
 func TestProxiesUseOnlyTheBackendsThatAreMeant(t *testing.T) {
 	pods := rapid.StringMatching("[hhhdux]{0,5}")
 	rapid.Check(t, func(rt *rapid.T) {
-		n := newNetworked(t, remotePods(1))
+		n := newBalancing(t, rapid.IntRange(0, 2).Draw(rt, "balancing lanes"), remotePods(1))
 		n.in.onePort = rapid.Bool().Draw(rt, "OVN")
 		rules := []proxyrules.Rule{proxyrules.Cilium117(), proxyrules.EnvoyGateway(), proxyrules.OVN13()}
 		if n.in.onePort {

@@ -43,10 +43,12 @@ type targetPorts struct {
 	in      *Input
 	class   portClass
 	exposes map[string][]exposed // the ports of the class that each cluster exposes
+	// balancing has the numbers of the endpoints that are listed as balancing lanes.
+	balancing map[*locality.Endpoint][]uint16
 }
 
 func newTargetPorts(in *Input, class portClass) *targetPorts {
-	t := &targetPorts{in: in, class: class, exposes: map[string][]exposed{}}
+	t := &targetPorts{in: in, class: class, exposes: map[string][]exposed{}, balancing: map[*locality.Endpoint][]uint16{}}
 	for _, b := range locality.AllBackends(in.Service) {
 		set := b.Set
 		switch _, seen := t.exposes[set.Cluster]; {
@@ -65,6 +67,9 @@ func newTargetPorts(in *Input, class portClass) *targetPorts {
 // of returns an endpoint's number for each port that its cluster exposes. It is 0 if no lane is open yet, or if a local pod
 // lacks the port.
 func (t *targetPorts) of(e *locality.Endpoint) []uint16 {
+	if numbers := t.balancing[e]; numbers != nil {
+		return numbers
+	}
 	exposes := t.exposes[e.Cluster]
 	numbers := make([]uint16, len(exposes))
 	for i, x := range exposes {

@@ -91,7 +91,7 @@ func (r *Registrar) register(ctx context.Context, g catalog.Gateway, s *stream) 
 	}
 	// Only the leader advertises a gateway, after a successful probe.
 	g.Withdrawn, g.Advertise = isNew || stored.Withdrawn, r.advertised(&g, stored)
-	differs := isNew || g.Cluster != stored.Cluster || !slices.Equal(g.Advertise, stored.Advertise)
+	differs := isNew || g.Cluster != stored.Cluster || g.Balances != stored.Balances || !slices.Equal(g.Advertise, stored.Advertise)
 	if differs || g.Withdrawn && time.Since(s.refreshed) >= refreshEvery {
 		if err := put(ctx, r.Raft, key, versionOf(object), g); err != nil {
 			return err

@@ -62,7 +62,9 @@ func (s *Server) Gateways() []catalog.Gateway {
 		c.mu.Lock()
 		if role, ok := c.role.(*gatewayRole); ok && c.Configured {
 			g := role.node
-			byName[g.Name] = catalog.Gateway{Name: g.Name, Cluster: g.Cluster, Identity: c.Identity, Address: g.Address, Advertise: slices.Clone(g.Advertise)}
+			byName[g.Name] = catalog.Gateway{
+				Name: g.Name, Cluster: g.Cluster, Identity: c.Identity, Address: g.Address, Advertise: slices.Clone(g.Advertise), Balances: true,
+			}
 		}
 		c.mu.Unlock()
 	}

@@ -49,6 +49,7 @@ func TestTwoGateways(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"each lane leads to the endpoint in its slot", p.slots},
+		{"a balancing lane leads to all healthy endpoints", p.balancing},
 		{"the server sees the caller's own identity", p.identity},
 		{"either side can close first without losing data", p.closing},
 		{"aborted connections do not affect the others", p.aborts},
@@ -87,6 +88,21 @@ func (p *gatewayPair) slots(t *testing.T) {
 	p.export(grown)
 	if s := awaitSession(t, p.from.port(p.lanes[2]), ""); s.greeting != "three\n" {
 		t.Errorf("expected the new endpoint although it is unhealthy, found %q", s.greeting)
+	}
+}
+
+// balancing follows slots, which has added an unhealthy third endpoint.
+func (p *gatewayPair) balancing(t *testing.T) {
+	lane := catalog.Lane{Number: uint16(catalog.FirstLanePort + 2*len(p.networks.lanes)), State: catalog.LaneOpen}
+	lane.LaneTarget = catalog.LaneTarget{SetKey: p.echo.SetKey, Port: 80, Slot: catalog.MaxSlots + 1}
+	p.networks.lanes = append(p.networks.lanes, lane)
+	p.publishLanes()
+	greetings := map[string]int{}
+	for attempt := range uint16(24) {
+		greetings[awaitSession(t, p.from.port(lane.Number+attempt%2), "").greeting]++
+	}
+	if len(greetings) != 2 || greetings["one\n"] == 0 || greetings["two\n"] == 0 {
+		t.Errorf("expected the two healthy endpoints, found %v", greetings)
 	}
 }
 

@@ -144,8 +144,8 @@ func exportCluster(name string) *clusterv3.Cluster {
 }
 
 // exportEndpoints lists the healthiest endpoints of each slot. A slot without a healthy endpoint keeps
-// its others, because the client's replica decides whether to use it. While no slot is shared, a health
-// change therefore changes nothing here.
+// its others, because the client's replica decides whether to use it. The healthiest of all slots are
+// also in [tunnel.AnySlot].
 func exportEndpoints(e ir.Export, forbidden func(netip.AddrPort) bool) []*endpointv3.LocalityLbEndpoints {
 	type candidate struct {
 		*catalog.Endpoint
@@ -153,20 +153,22 @@ func exportEndpoints(e ir.Export, forbidden func(netip.AddrPort) bool) []*endpoi
 		rank int
 	}
 	var candidates []candidate
-	best := map[uint8]int{}
+	best, bestOfAll := map[uint8]int{}, 0
 	for i := range e.Backend.Set.Endpoints {
-		one := candidate{Endpoint: &e.Backend.Set.Endpoints[i], rank: healthRank(&e.Backend, i)}
+		one := candidate{Endpoint: &e.Backend.Set.Endpoints[i], rank: e.Backend.Preference(i)}
 		one.at = netip.AddrPortFrom(one.Address.Unmap(), one.PortNumber(e.Port))
 		if one.Slot != 0 && one.at.Port() != 0 && !forbidden(one.at) {
 			candidates = append(candidates, one)
 			best[one.Slot] = max(best[one.Slot], one.rank)
+			bestOfAll = max(bestOfAll, one.rank)
 		}
 	}
 	// Envoy keeps one host for each address, so an address that is listed twice gets both slots.
 	all := &endpointv3.LocalityLbEndpoints{}
 	slots := map[netip.AddrPort]*structpb.ListValue{}
 	for _, one := range slices.DeleteFunc(candidates, func(c candidate) bool { return c.rank < best[c.Slot] }) {
-		if slots[one.at] == nil {
+		isNew := slots[one.at] == nil
+		if isNew {
 			slots[one.at] = &structpb.ListValue{}
 			host := ir.HealthyAt(one.at)
 			host.LoadBalancingWeight = wrapperspb.UInt32(max(1, one.Weight))
@@ -176,19 +178,9 @@ func exportEndpoints(e ir.Export, forbidden func(netip.AddrPort) bool) []*endpoi
 			all.LbEndpoints = append(all.LbEndpoints, host)
 		}
 		slots[one.at].Values = append(slots[one.at].Values, structpb.NewStringValue(strconv.Itoa(int(one.Slot))))
+		if isNew && one.rank == bestOfAll {
+			slots[one.at].Values = append(slots[one.at].Values, structpb.NewStringValue(tunnel.AnySlot))
+		}
 	}
 	return []*endpointv3.LocalityLbEndpoints{all}
-}
-
-// healthRank is higher for an endpoint that is more likely to serve.
-func healthRank(b *catalog.Backend, i int) int {
-	switch health := b.Health[i]; {
-	case health == catalog.Healthy || health == catalog.Unknown:
-		return 3
-	case health == catalog.Degraded:
-		return 2
-	case !b.Closed(i):
-		return 1
-	}
-	return 0
 }

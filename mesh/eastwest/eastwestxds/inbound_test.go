@@ -27,7 +27,7 @@ func TestEachSlotLeadsToItsHealthiestEndpoints(t *testing.T) {
 	for _, host := range exportEndpoints(ir.Export{Backend: b, Port: catalog.Port{Number: 80}}, func(netip.AddrPort) bool { return false })[0].GetLbEndpoints() {
 		found = append(found, fmt.Sprint(host.GetEndpoint().GetAddress().GetSocketAddress().GetAddress(), host.GetMetadata().GetFilterMetadata()[balancerMetadata].AsMap()[slotKey]))
 	}
-	if want := []string{"10.0.0.1[1 4]", "10.0.0.3[1]", "10.0.0.5[2]", "10.0.0.6[3]"}; !slices.Equal(found, want) {
+	if want := []string{"10.0.0.1[1 any 4]", "10.0.0.3[1 any]", "10.0.0.5[2]", "10.0.0.6[3]"}; !slices.Equal(found, want) {
 		t.Errorf("expected %v, found %v", want, found)
 	}
 }

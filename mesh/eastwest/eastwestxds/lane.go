@@ -36,7 +36,11 @@ func laneProxy(lane ir.LaneSpec) *tcpv3.TcpProxy {
 		IdleTimeout:      durationpb.New(0),
 		TunnelingConfig:  &tcpv3.TcpProxy_TunnelingConfig{Hostname: tunnel.Authority(lane.SetKey, lane.Port)},
 	}
-	addTunnelHeader(proxy, tunnel.SlotHeader, strconv.Itoa(int(lane.Slot)))
+	slot := strconv.Itoa(int(lane.Slot))
+	if lane.Balances() {
+		slot = tunnel.AnySlot
+	}
+	addTunnelHeader(proxy, tunnel.SlotHeader, slot)
 	// The proxy reads what the caller has sent already, so that the remote gateway can announce it to a sidecar.
 	proxy.MaxEarlyDataBytes = wrapperspb.UInt32(1)
 	addTunnelHeader(proxy, tunnel.ReceivedHeader, "%BYTES_RECEIVED%")

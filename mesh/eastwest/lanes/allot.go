@@ -94,7 +94,7 @@ func (a *allotment) add(wanted []need, now time.Time) {
 	}
 	for _, n := range wanted {
 		if len(free) == 0 || len(free) <= reserve && n.urgency != first {
-			if a.dueAt(nextFree); n.urgency != spare {
+			if a.dueAt(nextFree); n.urgency < spare {
 				a.missing++
 			}
 			continue

@@ -40,7 +40,7 @@ func TestASetNeedsItsSlotsAndASpareOnEachTCPPort(t *testing.T) {
 		for i, u := range tt.want {
 			want = append(want, need{target(0, uint8(i+1)), u})
 		}
-		if got := appendNeeds(nil, setWithSlots(0, tt.slots...)); !slices.Equal(got, want) {
+		if got := appendNeeds(nil, setWithSlots(0, tt.slots...), 0); !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}

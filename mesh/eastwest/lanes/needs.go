@@ -9,9 +9,10 @@ import "github.com/federator/federator/catalog"
 type urgency uint8
 
 const (
-	first   urgency = iota // without it, no endpoint of the set is reachable on that port
-	further                // an endpoint is in its slot
-	spare                  // no endpoint is in its slot yet
+	first     urgency = iota // without it, no endpoint of the set is reachable on that port
+	further                  // an endpoint is in its slot
+	spare                    // no endpoint is in its slot yet
+	balancing                // without it, EndpointSlices list the lanes of the slots
 )
 
 // need is a lane that a service should have.
@@ -28,7 +29,7 @@ func needsOf(s *catalog.Service, t *catalog.Topology) (needs []need) {
 	}
 	for _, b := range s.Backends {
 		if t.Remote(b.Region) && !b.Set.Headless {
-			needs = appendNeeds(needs, b.Set)
+			needs = appendNeeds(needs, b.Set, balancingGateways(t, b.Region))
 		}
 	}
 	for _, version := range s.Versions {
@@ -37,9 +38,23 @@ func needsOf(s *catalog.Service, t *catalog.Topology) (needs []need) {
 	return needs
 }
 
+// balancingGateways returns the number of local gateways that offer balancing lanes to a region.
+func balancingGateways(t *catalog.Topology, region string) int {
+	if !t.Paths[region].Balances {
+		return 0
+	}
+	return len(t.PoolOf(t.Region).Gateways)
+}
+
 // appendNeeds adds a lane for each TCP port and each slot up to the one after the highest in use. A
 // new endpoint takes a low slot, so its lane is usually open before the endpoint exists.
-func appendNeeds(needs []need, set *catalog.EndpointSet) []need {
+//
+// It also adds enough balancing lanes that so many gateways have a port for each endpoint. A single endpoint needs none.
+func appendNeeds(needs []need, set *catalog.EndpointSet, gateways int) []need {
+	balancers := 0
+	if gateways > 0 && len(set.Endpoints) > 1 {
+		balancers = min((len(set.Endpoints)-1)/(2*gateways)+1, catalog.MaxBalancingLanes)
+	}
 	var used [catalog.MaxSlots + 1]bool
 	lowest, highest := uint8(catalog.MaxSlots), uint8(0)
 	for i := range set.Endpoints {
@@ -61,6 +76,9 @@ func appendNeeds(needs []need, set *catalog.EndpointSet) []need {
 				n.urgency = first
 			}
 			needs = append(needs, n)
+		}
+		for i := range uint8(balancers) {
+			needs = append(needs, need{catalog.LaneTarget{SetKey: set.SetKey, Port: p.Number, Slot: catalog.MaxSlots + 1 + i}, balancing})
 		}
 	}
 	return needs

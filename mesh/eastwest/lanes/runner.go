@@ -42,7 +42,7 @@ type Runner struct {
 	Others func() []string
 	Log    *slog.Logger
 
-	remote   map[string]bool // the regions that need lanes
+	remote   map[string]int // see [remoteRegions]
 	needs    map[catalog.ServiceName][]need
 	unneeded map[catalog.LaneTarget]time.Time
 	pages    [pageCount]page
@@ -108,14 +108,14 @@ func (r *Runner) follow(ch catalog.Changes) (changed bool) {
 	return changed
 }
 
-// remoteRegions returns the regions to which the region's own gateways lead.
-func remoteRegions(t *catalog.Topology) map[string]bool {
+// remoteRegions returns the regions to which the region's own gateways lead, each with its [balancingGateways].
+func remoteRegions(t *catalog.Topology) map[string]int {
 	if !t.Separate() || t.Pools[t.Region] == nil {
 		return nil
 	}
-	remote := map[string]bool{}
+	remote := map[string]int{}
 	for region := range t.Paths {
-		remote[region] = true
+		remote[region] = balancingGateways(t, region)
 	}
 	return remote
 }

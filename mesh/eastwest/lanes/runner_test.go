@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/test/support/must"
 )
@@ -22,6 +23,9 @@ type world struct {
 	t       *testing.T
 	catalog *catalog.Catalog
 	eastSeq uint64
+	// eastGateway is east's gateway, if it has one, and eastProtocol the highest protocol of its replica.
+	eastGateway  *catalog.Gateway
+	eastProtocol int
 
 	mu       sync.Mutex
 	state    *state.State
@@ -92,13 +96,19 @@ func (w *world) lead() (stop func()) {
 }
 
 func (w *world) addGateway() {
-	spec, _ := json.Marshal(catalog.Gateway{Address: netip.MustParseAddr("10.0.0.1")})
+	spec, _ := json.Marshal(catalog.Gateway{Address: netip.MustParseAddr("10.0.0.1"), Balances: true})
 	must.OK(w.t, w.Write(w.t.Context(), &state.PutObject{ObjectKey: catalog.GatewayKey("west", "g"), Spec: spec}))
 }
 
 // export replaces the services of east, and lets the runner react.
 func (w *world) export(sets ...*catalog.EndpointSet) {
-	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "east-1"}}, {Replica: &catalog.Replica{Name: "a", Region: "east", Network: "other"}}}
+	replica := &catalog.Replica{Name: "a", Region: "east", Network: "other", MaxProtocol: w.eastProtocol}
+	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "east-1"}}, {Replica: replica}}
+	if w.eastGateway != nil {
+		spec, _ := json.Marshal(w.eastGateway)
+		version := catalog.ObjectVersion{Generation: w.eastSeq + 1, Region: "east"}
+		records = append(records, catalog.Record{Object: &catalog.Object{ObjectKey: catalog.GatewayKey("east", "g"), Spec: spec, Version: version}})
+	}
 	for _, set := range sets {
 		records = append(records, catalog.Record{Set: set})
 	}
@@ -131,6 +141,33 @@ func TestClientsGetLanesOnceTheRegionHasAGateway(t *testing.T) {
 		w.pass(3 * time.Second)
 		if w.lane(0, 1) == 0 || w.lane(0, 2) == 0 || w.lane(0, 3) == 0 || len(w.catalog.LaneTable().Lanes) != 3 {
 			t.Errorf("got %v, want three open lanes to s0 and none to the headless service", w.catalog.LaneTable().Lanes)
+		}
+	})
+}
+
+// A gateway that has the configuration of release 0.7.0 would close every connection of a balancing lane.
+func TestBalancingLanesOpenOnlyWhenTheRemoteRegionIsUpgraded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.addGateway()
+		defer w.lead()()
+		for _, step := range []struct {
+			name           string
+			protocol       int
+			isReconfigured bool
+			ports          int
+		}{
+			{"before the upgrade", raftprotocol.Handover, false, 0},
+			{"the gateway may still connect to an old replica", raftprotocol.Handover, true, 0},
+			{"the gateway has not connected to the new replica yet", state.Protocol, false, 0},
+			{"after the upgrade", state.Protocol, true, 6},
+		} {
+			w.eastProtocol = step.protocol
+			w.eastGateway = &catalog.Gateway{Address: netip.MustParseAddr("10.0.0.2"), Advertise: []string{"east:7445"}, Balances: step.isReconfigured}
+			w.export(setWithSlots(0, 1, 2, 3, 4, 5))
+			if got := w.catalog.Service(target(0, 0).Service).Backends[0].Lanes.BalancingPorts(80); len(got) != step.ports {
+				t.Errorf("%s: got the ports %v, want %d", step.name, got, step.ports)
+			}
 		}
 	})
 }

@@ -107,6 +107,18 @@ func Cilium117() Rule {
 	}}
 }
 
+// Traefik uses the first ready entry of each address (loadService in its provider of Ingresses).
+func Traefik() Rule {
+	return Rule{"Traefik", func(all []entry) []entry {
+		seen := map[netip.Addr]bool{}
+		return where(all, func(e entry) bool {
+			isFirst := e.ready && !seen[e.at.Addr()]
+			seen[e.at.Addr()] = seen[e.at.Addr()] || isFirst
+			return isFirst
+		})
+	}}
+}
+
 // EnvoyGateway ignores the condition ready, and uses the endpoints that serve and do not terminate
 // (getIREndpointsFromEndpointSlice).
 func EnvoyGateway() Rule {
