@@ -31,10 +31,8 @@ const proposeRetry = 50 * time.Millisecond
 // find no leader. The first forwarded call has a short timeout, so that a dead leader does not use up the deadline. The
 // timeout then doubles, or a leader with a slow disk could never answer in time.
 func (r *Region) Propose(ctx context.Context, meta state.Meta, cmd state.Command) (state.Result, error) {
-	if put, ok := cmd.(*state.PutObject); ok {
-		if err := limits.CheckObject(r.members.Catalog, r.members.Regions, put); err != nil {
-			return state.Result{}, err
-		}
+	if err := limits.CheckObjects(r.members.Catalog, r.members.Regions, cmd); err != nil {
+		return state.Result{}, err
 	}
 	if meta.ID == "" {
 		meta.ID = state.NewID()

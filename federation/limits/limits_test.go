@@ -90,19 +90,24 @@ func TestObjectsAtTheLimit(t *testing.T) {
 		}
 		return c
 	}
+	put := func(i int) state.Command { return &state.PutObject{ObjectKey: policy(i)} }
+	remove := func(i int) state.Command { return &state.PutObject{ObjectKey: policy(i), Deleted: true} }
 	for name, c := range map[string]struct {
 		stored int
-		put    state.PutObject
+		cmd    state.Command
 		want   string
 	}{
-		"the last one":         {499, state.PutObject{ObjectKey: policy(9999)}, ""},
-		"one too many":         {500, state.PutObject{ObjectKey: policy(9999)}, "policy/shop/s9999 cannot be created: there can be at most 500 routes and policies"},
-		"one that was deleted": {500, state.PutObject{ObjectKey: policy(-1)}, "cannot be created"},
-		"a change beyond":      {600, state.PutObject{ObjectKey: policy(0)}, ""},
-		"a deletion beyond":    {600, state.PutObject{ObjectKey: policy(9999), Deleted: true}, ""},
-		"an evacuation beyond": {600, state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: "eu"}}, ""},
+		"the last one":             {499, put(9999), ""},
+		"one too many":             {500, put(9999), "policy/shop/s9999 cannot be created: there can be at most 500 routes and policies"},
+		"one that was deleted":     {500, put(-1), "cannot be created"},
+		"a change beyond":          {600, put(0), ""},
+		"a deletion beyond":        {600, remove(9999), ""},
+		"an evacuation beyond":     {600, &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: "eu"}}, ""},
+		"a file that fits":         {498, state.Batch(put(0), put(9998), put(9999)), ""},
+		"a file with one too many": {499, state.Batch(put(0), put(9998), put(9999)), "policy/shop/s9999 cannot be created"},
+		"a file that replaces one": {600, state.Batch(put(9999), remove(0)), ""},
 	} {
-		expectRefusal(t, name, CheckObject(withPolicies(c.stored), regions, &c.put), c.want)
+		expectRefusal(t, name, CheckObjects(withPolicies(c.stored), regions, c.cmd), c.want)
 	}
 }
 

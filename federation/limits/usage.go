@@ -68,16 +68,26 @@ func countObjects(c *catalog.Catalog) (n int) {
 	return n
 }
 
-// CheckObject refuses the creation of a route or policy beyond the limit. Changes and deletions pass.
-func CheckObject(c *catalog.Catalog, regions func() []string, put *state.PutObject) error {
-	if put.Deleted || !isLimited(put.Kind) {
+// CheckObjects refuses a command that creates routes or policies beyond the limit. Changes and deletions pass.
+func CheckObjects(c *catalog.Catalog, regions func() []string, cmd state.Command) error {
+	var last *state.PutObject
+	added := 0
+	for _, put := range state.ObjectsWrittenBy(cmd) {
+		old := c.Object(put.ObjectKey)
+		switch exists := old != nil && !old.Deleted; {
+		case !isLimited(put.Kind):
+		case exists && put.Deleted:
+			added--
+		case !exists && !put.Deleted:
+			added++
+			last = put
+		}
+	}
+	if added <= 0 {
 		return nil
 	}
-	if old := c.Object(put.ObjectKey); old != nil && !old.Deleted {
-		return nil
-	}
-	if err := Objects(len(regions())).check(countObjects(c), 1); err != nil {
-		return fmt.Errorf("%s cannot be created: %w", put.ObjectKey, err)
+	if err := Objects(len(regions())).check(countObjects(c), added); err != nil {
+		return fmt.Errorf("%s cannot be created: %w", last.ObjectKey, err)
 	}
 	return nil
 }

@@ -41,6 +41,21 @@ func Batch(commands ...Command) Command {
 	return b
 }
 
+// ObjectsWrittenBy returns the command if it is a [PutObject], and those steps if it is a batch.
+func ObjectsWrittenBy(cmd Command) (puts []*PutObject) {
+	switch cmd := cmd.(type) {
+	case *PutObject:
+		puts = append(puts, cmd)
+	case *batch:
+		for _, s := range cmd.Steps {
+			if s.Object != nil {
+				puts = append(puts, s.Object)
+			}
+		}
+	}
+	return puts
+}
+
 // command returns the step's command, or nil unless exactly one field is set. Each case matches if all other fields are nil.
 func (s step) command() Command {
 	switch s {
