@@ -57,12 +57,23 @@ func (cache *objects) ofKind(kind ObjectKind) []*Object {
 	return rest[:n:n]
 }
 
-// Objects returns the winning version of every object, deleted ones included, ordered by key.
-func (c *Catalog) Objects() []*Object {
+// Objects returns the winning version of every object, or of those of some kinds. They include deleted ones, and are ordered by key.
+func (c *Catalog) Objects(kinds ...ObjectKind) []*Object {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return slices.Clone(c.objects.all)
+	if len(kinds) == 0 {
+		return slices.Clone(c.objects.all)
+	}
+	var found []*Object
+	for _, kind := range kinds {
+		found = append(found, c.objects.ofKind(kind)...)
+	}
+	slices.SortFunc(found, CompareObjects)
+	return found
 }
+
+// CompareObjects orders objects by key.
+func CompareObjects(a, b *Object) int { return a.compare(b.ObjectKey) }
 
 // mergeObjects recomputes the winner of each changed object, and merges those into a new sorted list with the unchanged ones.
 func (a *acceptedObjects) mergeObjects(d *dirty) {

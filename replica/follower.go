@@ -160,21 +160,6 @@ func (f *follower) advanceClock(ctx context.Context) error {
 	return nil
 }
 
-// catchUp waits until the catalog has every change that the local region has committed.
-func (f *follower) catchUp(ctx context.Context) error {
-	if err := f.region.CatchUp(ctx); err != nil {
-		return err
-	}
-	var committed catalog.Version
-	f.region.Read(func(s *state.State) { committed = s.Version() })
-	for f.catalog.Version(f.members.Self.Region).Compare(committed) < 0 {
-		if !wait.For(ctx, 10*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
 // imports returns the regions to replicate, and the replicas to stream them from.
 func (f *follower) imports() replication.Directory {
 	d := replication.Directory{Regions: map[string][]catalog.Replica{}, Siblings: f.members.Siblings()}

@@ -130,7 +130,7 @@ func (r *Replica) serveXDS(ctx context.Context) error {
 	defer cancel()
 	// Poll for three things in turn: the local region, the other regions, and the paths through the east-west gateways.
 	// The loops have no body, because wait.For sleeps, and returns false once its context has ended.
-	for r.follower.catchUp(startupCtx) != nil && wait.For(startupCtx, time.Second) {
+	for r.region.CatchUpCatalog(startupCtx) != nil && wait.For(startupCtx, time.Second) {
 	}
 	for len(r.members.Awaited()) > 0 && wait.For(startupCtx, 20*time.Millisecond) {
 	}

@@ -101,7 +101,7 @@ func (r *Replica) loops() []func(context.Context) error {
 		r.port.Run, r.serveGRPC, r.runGossip, r.createRegion, r.rejoin,
 		r.departure.stopAfterLeaving, r.followRemoval, r.region.KeepRecord, r.addrs.TryAddresses, r.addrs.FollowAddress, r.addrs.Rebind,
 		func(ctx context.Context) error { return r.region.Announce(ctx, announce) },
-		func(ctx context.Context) error { return r.region.KeepConfirming(ctx, r.follower.catchUp) },
+		func(ctx context.Context) error { return r.region.KeepConfirming(ctx, r.region.CatchUpCatalog) },
 		func(ctx context.Context) error { return r.region.WhileLeader(ctx, r.lead) },
 		// Certificates.
 		r.certs.FollowTrust, r.certs.Renewer.Run, r.certs.ApplyLeafLifetime, r.certs.Recertify, r.rotator.FollowSecrets, r.refusals.Run,

@@ -62,7 +62,7 @@ func (r *sources) openPublisher() error {
 		Alive:          r.gossip.Alive,
 		HaveLeader:     func() bool { _, ok := r.region.Leader(); return ok },
 		HearsNoReplica: r.gossip.HearsNoReplica,
-		CatchUp:        r.follower.catchUp,
+		CatchUp:        r.region.CatchUpCatalog,
 		Log:            r.log,
 
 		DefaultCheckNetworks: r.cfg.DefaultCheckNetworks,
@@ -101,7 +101,7 @@ func (r *sources) openLeases(c *publisher.Config, checkOnce checkFunc) error {
 		Catalog:   r.catalog,
 		Tokens:    r.workloads,
 		HasLeader: c.HaveLeader,
-		CatchUp:   r.follower.catchUp,
+		CatchUp:   r.region.CatchUpCatalog,
 		Probe:     checkOnce,
 		Raft:      r.region,
 		TTL:       time.Duration(*r.cfg.DNS.TTL),

@@ -220,8 +220,7 @@ func (r *Runner) Propose(ctx context.Context, cmd state.Command) error {
 	if err != nil {
 		return err
 	}
-	for r.Catalog.Version(r.Members.Self.Region).Compare(result.Version) < 0 && wait.For(ctx, 2*time.Millisecond) {
-	}
+	_ = r.Region.AwaitResult(ctx, r.Catalog, result) // the command has succeeded either way
 	return nil
 }
 

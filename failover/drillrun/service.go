@@ -126,7 +126,7 @@ func (s *Service) startDrill(ctx context.Context, d catalog.Drill) (*pb.DrillInf
 			return nil, err
 		}
 	}
-	if _, err := s.Propose(ctx, &state.StartDrill{Drill: d}); err != nil {
+	if err := s.ProposeAndShow(ctx, &state.StartDrill{Drill: d}); err != nil {
 		return nil, err
 	}
 	return s.drillInfo(d.ID)
@@ -189,7 +189,7 @@ func (s *Service) StopDrill(ctx context.Context, r *pb.StopDrillRequest) (*pb.Dr
 		return nil, apierror.Invalid("the reason is too long (limit %d bytes, found %d)", maxReason, len(reason))
 	}
 	end := &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: reason, Actor: s.Meta(ctx).Actor, At: s.Now().UTC()}
-	if _, err := s.Propose(ctx, &state.MarkBallot{Drill: v.ID, End: end}); err != nil {
+	if err := s.ProposeAndShow(ctx, &state.MarkBallot{Drill: v.ID, End: end}); err != nil {
 		return nil, err
 	}
 	return s.drillInfo(v.ID)
@@ -205,7 +205,7 @@ func (s *Service) ExtendDrill(ctx context.Context, r *pb.ExtendDrillRequest) (*p
 	if by < time.Second || by > catalog.MaxDrill {
 		return nil, apierror.Invalid("a drill can be extended by 1s to %s, found %s", catalog.MaxDrill, by)
 	}
-	if _, err := s.Propose(ctx, &state.MarkBallot{Drill: v.ID, Extend: catalog.Duration(by)}); err != nil {
+	if err := s.ProposeAndShow(ctx, &state.MarkBallot{Drill: v.ID, Extend: catalog.Duration(by)}); err != nil {
 		return nil, err
 	}
 	return s.drillInfo(v.ID)

@@ -75,7 +75,7 @@ func (s *Service) CloseGate(ctx context.Context, r *pb.CloseGateRequest) (*pb.Ga
 func (s *Service) ListGates(_ context.Context, r *pb.ListGatesRequest) (*pb.ListGatesResponse, error) {
 	wanted := policiesByGate(s.Catalog.Conditions())
 	var gates []*pb.GateInfo
-	for _, o := range objectapi.Living(s.All(), catalog.KindGate) {
+	for _, o := range s.Living(catalog.KindGate) {
 		var gate catalog.Gate
 		if json.Unmarshal(o.Spec, &gate) == nil {
 			info := s.gateInfo(o, gate)

@@ -19,7 +19,7 @@ func (s *Service) ListSchedules(_ context.Context, r *pb.ListSchedulesRequest) (
 		spec   catalog.Schedule
 	}
 	var all []schedule
-	for _, o := range objectapi.Living(s.All(), catalog.KindSchedule) {
+	for _, o := range s.Living(catalog.KindSchedule) {
 		var sc catalog.Schedule
 		if json.Unmarshal(o.Spec, &sc) == nil {
 			all = append(all, schedule{o, sc})

@@ -48,7 +48,7 @@ func (s *Service) Release(ctx context.Context, r *evacuationpb.Scope) (*evacuati
 	}
 	key := scope.Key(catalog.KindFailbackRelease)
 	release := catalog.FailbackRelease{Scope: scope}
-	if earlier, err := s.Get(key.Kind, key.Name); err == nil { // what that has released must stay so
+	if earlier := s.Find(key.Kind, key.Name); earlier != nil { // what that has released must stay so
 		_ = json.Unmarshal(earlier.Spec, &release)
 	}
 	through := map[string]time.Time{}

@@ -33,6 +33,14 @@ func (r *Region) CatchUp(ctx context.Context) error {
 	}
 }
 
+// CatchUpCatalog is [Region.CatchUp] for a caller that reads the catalog.
+func (r *Region) CatchUpCatalog(ctx context.Context) error {
+	if err := r.CatchUp(ctx); err != nil {
+		return err
+	}
+	return r.AwaitCatalog(ctx, r.members.Catalog)
+}
+
 // errUnconfirmed means that a read could not be made consistent.
 var errUnconfirmed = &state.Error{Code: "no-quorum", Message: "not consistent"}
 

@@ -7,9 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -20,24 +17,37 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 )
 
-// All returns the winning version of every object, including tombstones, ordered by key. It merges
-// the region's Raft state, where local writes appear first, with the catalog, which has the writes of
-// other regions.
-func (s *Store) All() []*catalog.Object {
-	best := map[catalog.ObjectKey]*catalog.Object{}
-	keep := func(list []*catalog.Object) {
-		for _, o := range list {
-			if have := best[o.ObjectKey]; have == nil || o.Version.Compare(have.Version) > 0 {
-				best[o.ObjectKey] = o
-			}
+// All returns the winning version of every object, or of those of some kinds. They include tombstones, and are ordered by key.
+// It merges the region's Raft state, where local writes appear first, with the catalog, which has the writes of other regions.
+func (s *Store) All(kinds ...catalog.ObjectKind) []*catalog.Object {
+	known := s.Catalog.Objects(kinds...)
+	var own []*catalog.Object
+	s.Raft.Read(func(st *state.State) { own = st.Objects(kinds...) })
+	all := make([]*catalog.Object, 0, len(known))
+	for _, o := range own {
+		for len(known) > 0 && catalog.CompareObjects(known[0], o) < 0 {
+			all = append(all, known[0])
+			known = known[1:]
 		}
+		if len(known) > 0 && known[0].ObjectKey == o.ObjectKey {
+			o = newer(known[0], o)
+			known = known[1:]
+		}
+		all = append(all, o)
 	}
-	keep(s.Catalog.Objects())
-	s.Raft.Read(func(st *state.State) { keep(st.Objects()) })
-	return slices.SortedFunc(maps.Values(best), func(a, b *catalog.Object) int {
-		return strings.Compare(a.ObjectKey.String(), b.ObjectKey.String())
-	})
+	return append(all, known...)
 }
+
+// newer returns the later of two versions of an object. Either may be nil.
+func newer(a, b *catalog.Object) *catalog.Object {
+	if a == nil || b != nil && b.Version.Compare(a.Version) > 0 {
+		return b
+	}
+	return a
+}
+
+// Living returns the objects of one kind that are not deleted, by name.
+func (s *Store) Living(kind catalog.ObjectKind) []*catalog.Object { return Living(s.All(kind), kind) }
 
 // Living returns the objects of one kind that are not deleted, by name.
 func Living(objects []*catalog.Object, kind catalog.ObjectKind) []*catalog.Object {
@@ -71,19 +81,22 @@ func (s *Store) AllAs(ctx context.Context, consistent bool) ([]*catalog.Object, 
 
 // Get returns an object that is not deleted, or an error that suggests existing names.
 func (s *Store) Get(kind catalog.ObjectKind, name string) (*catalog.Object, error) {
-	return Find(s.All(), kind, name)
-}
-
-// Find is like [Store.Get], for a given list of objects.
-func Find(objects []*catalog.Object, kind catalog.ObjectKind, name string) (*catalog.Object, error) {
+	if o := s.Find(kind, name); o != nil {
+		return o, nil
+	}
 	var names []string
-	for _, o := range Living(objects, kind) {
-		if o.Name == name {
-			return o, nil
-		}
+	for _, o := range s.Living(kind) {
 		names = append(names, o.Name)
 	}
 	return nil, apierror.Missing(string(kind), name, names)
+}
+
+// Find returns an object that is not deleted, or nil.
+func (s *Store) Find(kind catalog.ObjectKind, name string) *catalog.Object {
+	if o := s.winner(catalog.ObjectKey{Kind: kind, Name: name}); o != nil && !o.Deleted {
+		return o
+	}
+	return nil
 }
 
 // Write stores a new version of an object, or deletes it if spec is nil, and returns the result. The
@@ -167,13 +180,9 @@ func WriteIfChanged[T any](ctx context.Context, s *Store, key catalog.ObjectKey,
 
 // winner returns the version of one object that [Store.All] has, or nil.
 func (s *Store) winner(key catalog.ObjectKey) *catalog.Object {
-	best := s.Catalog.Object(key)
-	s.Raft.Read(func(st *state.State) {
-		if own := st.Object(key); own != nil && (best == nil || own.Version.Compare(best.Version) > 0) {
-			best = own
-		}
-	})
-	return best
+	var own *catalog.Object
+	s.Raft.Read(func(st *state.State) { own = st.Object(key) })
+	return newer(s.Catalog.Object(key), own)
 }
 
 // StrictJSON reads one JSON value without unknown fields.

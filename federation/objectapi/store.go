@@ -24,13 +24,15 @@ const (
 	// command line's timeout, so that the user sees the reason.
 	proposeTimeout = 15 * time.Second
 	// settleWait limits how long a response waits until this replica serves the change.
-	settleWait = 2 * time.Second
+	settleWait = 5 * time.Second
 	settlePoll = 5 * time.Millisecond
 )
 
 // Raft is the replica's Raft node; see [state.Node].
 type Raft interface {
 	Read(func(*state.State))
+	AwaitCatalog(context.Context, *catalog.Catalog) error
+	AwaitResult(context.Context, *catalog.Catalog, state.Result) error
 }
 
 // Proposer submits commands to the region's Raft leader, and returns when they have been applied on this replica.
@@ -64,8 +66,19 @@ func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, e
 	if err != nil {
 		return result, apierror.Refused(err)
 	}
-	s.awaitOwnWrites(ctx)
+	s.AwaitCatalog(ctx)
 	return result, nil
+}
+
+// ProposeAndShow is [Store.Propose] for a caller that answers from the catalog. It fails if that lacks the change.
+func (s *Store) ProposeAndShow(ctx context.Context, cmd state.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	result, err := s.Propose(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	return apierror.Refused(s.Raft.AwaitResult(ctx, s.Catalog, result))
 }
 
 // Note writes an audit entry for a change that is made outside Raft, or by a command that is not audited.
@@ -82,7 +95,7 @@ func (s *Store) CatchUp(ctx context.Context, dryRun bool) error {
 	if err := s.Proposer.CatchUp(ctx); err != nil {
 		return apierror.Refused(err)
 	}
-	s.awaitOwnWrites(ctx)
+	s.AwaitCatalog(ctx)
 	return nil
 }
 
@@ -121,33 +134,12 @@ func (s *Store) AwaitFounding(ctx context.Context) {
 	}
 }
 
-func (s *Store) applied() (version catalog.Version) {
-	s.Raft.Read(func(st *state.State) { version = st.Version() })
-	return version
-}
-
-// awaitOwnWrites waits until the catalog has caught up with the region's Raft state, so that a caller reads
-// its own writes on this replica.
-func (s *Store) awaitOwnWrites(ctx context.Context) {
-	want := s.applied()
+// AwaitCatalog waits briefly until the catalog has the writes that this replica has applied, so that a caller reads its own
+// writes on this replica.
+func (s *Store) AwaitCatalog(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, settleWait)
 	defer cancel()
-	for s.Catalog.Version(s.Self.Region).Compare(want) < 0 && wait.For(ctx, settlePoll) {
-	}
-}
-
-// AwaitCatalog waits briefly until the catalog has the writes that this replica has applied. It does not wait for a
-// catalog that has not loaded the region.
-func (s *Store) AwaitCatalog(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	applied := s.applied()
-	behind := func() bool {
-		held := s.Catalog.Version(s.Self.Region)
-		return held.Epoch == applied.Epoch && held.Seq < applied.Seq
-	}
-	for behind() && wait.For(ctx, 2*time.Millisecond) {
-	}
+	_ = s.Raft.AwaitCatalog(ctx, s.Catalog)
 }
 
 // Cluster returns the named cluster, or the replica's own by default. It must belong to this region.

@@ -164,7 +164,7 @@ func (e *Envelope) decode(protocol int) (Command, error) {
 type Result struct {
 	// Index is the log position; wait for it to read your own write elsewhere.
 	Index uint64 `json:"index"`
-	// Version is the region's export version after the command.
+	// Version is the region's export version after the command. The result of a forwarded command lacks it.
 	Version catalog.Version `json:"version"`
 	// Value is the command's own result as JSON, if it has one; see [Value].
 	Value json.RawMessage `json:"value,omitempty"`

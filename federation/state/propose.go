@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Propose runs a command on the leader, and returns its result once it is committed and
@@ -193,4 +196,27 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 			return fmt.Errorf("wait for log index %d, this replica is at %d: %w", index, at, context.Cause(ctx))
 		}
 	}
+}
+
+// AwaitCatalog waits until the replica's catalog shows everything that this node has applied.
+func (n *Node) AwaitCatalog(ctx context.Context, c *catalog.Catalog) error {
+	var region string
+	var applied catalog.Version
+	n.Read(func(s *State) { region, applied = s.about.Region, s.Version() })
+	for c.Version(region).Compare(applied) < 0 {
+		if !wait.For(ctx, 2*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// AwaitResult waits until the replica's catalog shows what a command did. A caller that answers from the catalog needs
+// that, because the leader confirms a command before a follower has it, and the catalog follows Raft in the background.
+func (n *Node) AwaitResult(ctx context.Context, c *catalog.Catalog, result Result) error {
+	if n.WaitApplied(ctx, result.Index) != nil || n.AwaitCatalog(ctx, c) != nil {
+		return FromCode("behind", "the change was made, but this replica is behind its region and cannot show the result yet; "+
+			"do not repeat the command, and look at the result on another replica")
+	}
+	return nil
 }

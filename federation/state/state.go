@@ -196,9 +196,15 @@ func (s *State) Object(key catalog.ObjectKey) *catalog.Object {
 	return s.records[catalog.RecordObject][objectKey(key)].Object
 }
 
-// Objects returns all objects, tombstones included, ordered by key.
-func (s *State) Objects() []*catalog.Object {
-	return collect(s, catalog.RecordObject, func(r catalog.Record) *catalog.Object { return r.Object })
+// Objects returns all objects, or those of some kinds. They include tombstones, and are ordered by key.
+func (s *State) Objects(kinds ...catalog.ObjectKind) (found []*catalog.Object) {
+	for _, r := range s.records[catalog.RecordObject] {
+		if len(kinds) == 0 || slices.Contains(kinds, r.Object.Kind) {
+			found = append(found, r.Object)
+		}
+	}
+	slices.SortFunc(found, catalog.CompareObjects)
+	return found
 }
 
 // Region returns the registry entry of that name, or nil. Only the authority region has any.

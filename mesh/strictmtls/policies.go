@@ -71,7 +71,7 @@ func (s *Policies) ListMTLS(_ context.Context, r *pb.ListMTLSRequest) (*pb.ListM
 	for service := range sources {
 		all[service] = &pb.MTLSInfo{Service: service}
 	}
-	for _, o := range objectapi.Living(s.All(), catalog.KindMTLS) {
+	for _, o := range s.Living(catalog.KindMTLS) {
 		all[o.Name] = s.mtlsInfo(o)
 	}
 	name := func(service string) string { return service }

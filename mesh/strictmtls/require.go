@@ -30,7 +30,7 @@ func (s *Policies) RequireMTLS(ctx context.Context, r *pb.RequireMTLSRequest) (*
 		return nil, err
 	}
 	var before *catalog.MTLS
-	if o, err := s.Get(catalog.KindMTLS, r.GetService()); err == nil {
+	if o := s.Find(catalog.KindMTLS, r.GetService()); o != nil {
 		before = catalog.ReadMTLS(o)
 	}
 	// A cluster that already lacked identities must not prevent the removal of a caller.

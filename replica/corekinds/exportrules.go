@@ -23,7 +23,7 @@ type ExportRules struct{ *objectapi.Store }
 // exportRules returns the rules that this release can read.
 func (s ExportRules) exportRules() exportRules {
 	out := exportRules{}
-	for _, o := range objectapi.Living(s.All(), catalog.KindExportRule) {
+	for _, o := range s.Living(catalog.KindExportRule) {
 		if r, err := catalog.ReadExportRule(o); err == nil {
 			out[o.Name] = r
 		}

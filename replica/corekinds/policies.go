@@ -18,7 +18,7 @@ import (
 )
 
 func applyPolicy(ctx context.Context, s *objectapi.Store, c *objectapi.Change, p catalog.Policy, r *kindspb.ChangeRequest) error {
-	c.Warnings = policyWarnings(s, c.Name, p)
+	c.Warnings = policyWarnings(s, c.Name, p, len(r.GetObjects()) <= maxObjectsWithSuggestions)
 	if c.Name != catalog.DefaultPolicy {
 		p = p.ForStorage()
 	}
@@ -116,8 +116,11 @@ func whyNotInForce(p catalog.PolicyStanding) string {
 	return text
 }
 
+// maxObjectsWithSuggestions is the largest request whose warnings suggest other services. Each suggestion reads all their names.
+const maxObjectsWithSuggestions = 10
+
 // policyWarnings warns about unknown regions and services in a policy.
-func policyWarnings(s *objectapi.Store, name string, p catalog.Policy) []string {
+func policyWarnings(s *objectapi.Store, name string, p catalog.Policy, suggest bool) []string {
 	var out []string
 	if strays := policycheck.UnknownRegions(p, s.Known.Regions()); len(strays) > 0 {
 		out = append(out, fmt.Sprintf("not a region of the federation: %s; the policy applies to it once it joins", strings.Join(strays, ", ")))
@@ -133,8 +136,11 @@ func policyWarnings(s *objectapi.Store, name string, p catalog.Policy) []string 
 		return out
 	}
 	if service, err := catalog.ParseServiceName(name); err == nil && s.Catalog.Service(service) == nil {
-		out = append(out, fmt.Sprintf("service %s is not exported by any cluster; %s",
-			name, apierror.Suggestion("service", name, apierror.ServiceNames(s.Catalog))))
+		hint := "list the services with: federator services"
+		if suggest {
+			hint = apierror.Suggestion("service", name, apierror.ServiceNames(s.Catalog))
+		}
+		out = append(out, fmt.Sprintf("service %s is not exported by any cluster; %s", name, hint))
 	}
 	return out
 }
@@ -147,7 +153,7 @@ func safetyWarnings(s *objectapi.Store, rule catalog.Safety) []string {
 			"unless forced", rule.MinRegions, n))
 	}
 	for _, gate := range rule.Gates {
-		if _, err := s.Get(catalog.KindGate, gate); err != nil {
+		if s.Find(catalog.KindGate, gate) == nil {
 			out = append(out, fmt.Sprintf("gate %s does not exist; drills cannot affect the services of this policy until the gate is created "+
 				"and opened", gate))
 		}

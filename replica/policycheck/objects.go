@@ -129,9 +129,8 @@ func markExpiredFaults(s *objectapi.Store, k *kinds.Kind, statuses objectapi.Sta
 	if k.Name != string(traffic.TrafficPolicy) {
 		return
 	}
-	objects := s.All()
 	for _, kind := range []string{traffic.TrafficPolicy.StoredAs(), traffic.TrafficPolicy.StoredFromClusterAs()} {
-		for _, stored := range objectapi.Living(objects, catalog.ObjectKind(kind)) {
+		for _, stored := range s.Living(catalog.ObjectKind(kind)) {
 			o := traffic.Decode(traffic.Stored{Kind: kind, Name: stored.Name, WrittenAt: objectapi.MetaOf(stored).GetWritten().AsTime(),
 				Spec: stored.Spec})
 			policy := traffic.Effective{Settings: o.Policy.Settings, Sources: map[string]traffic.Source{"fault": {WrittenAt: o.WrittenAt}}}

@@ -43,11 +43,11 @@ func (r *Runner) Objects() objectapi.Feature {
 func (r *Runner) applyDocument(
 	ctx context.Context, s *objectapi.Store, c *objectapi.Change, spec canary.Spec, _ *kindspb.ChangeRequest,
 ) error {
-	old, err := s.Get(c.Kind.StoredAs, c.Name)
-	if err != nil && c.Ended != "" {
+	old := s.Find(c.Kind.StoredAs, c.Name)
+	if old == nil && c.Ended != "" {
 		return storeEndedRollout(ctx, s, c, spec)
 	}
-	if err != nil || !bytes.Equal(old.Spec, c.Spec) {
+	if old == nil || !bytes.Equal(old.Spec, c.Spec) {
 		namespace, _, _ := strings.Cut(c.Name, "/")
 		if err := r.startDeclared(ctx, s, c, Request{Namespace: namespace, Spec: spec, Document: c.Name, Trigger: canary.Applied}); err != nil {
 			return apierror.Refused(err)
@@ -56,7 +56,7 @@ func (r *Runner) applyDocument(
 		c.Warnings = []string{fmt.Sprintf("no rollout starts: %s; to try again, run \"federator delete rollout %s\" and apply the document",
 			status.GetProblems()[0], c.Name)}
 	}
-	_, err = s.Write(ctx, c.Key(), c.Spec)
+	_, err := s.Write(ctx, c.Key(), c.Spec)
 	return err
 }
 
@@ -156,7 +156,7 @@ func storeEndedRollout(ctx context.Context, s *objectapi.Store, c *objectapi.Cha
 
 // rolloutStatuses adds the state of the rollout that each document declares.
 func rolloutStatuses(s *objectapi.Store, k *kinds.Kind, all objectapi.Statuses) {
-	for _, o := range objectapi.Living(s.All(), k.StoredAs) {
+	for _, o := range s.Living(k.StoredAs) {
 		var spec canary.Spec
 		if json.Unmarshal(o.Spec, &spec) == nil {
 			all[objectapi.ID{Name: o.Name}] = rolloutStatus(s.Catalog, o.Name, spec)

@@ -100,7 +100,7 @@ func (l *leader) recordActive(ctx context.Context, h canary.History) error {
 // decide writes the region's next ballot for a rollout, if it changes.
 func (l *leader) decide(ctx context.Context, v *canary.View) error {
 	ballot := l.own(catalog.KindRolloutBallot, v.ID)
-	if err := l.settle(ctx); err != nil {
+	if err := l.Region.AwaitCatalog(ctx, l.Catalog); err != nil {
 		return err
 	}
 	h := l.Catalog.RolloutsOf(catalog.ServiceName(v.Service))

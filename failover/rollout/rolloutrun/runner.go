@@ -18,7 +18,6 @@ import (
 	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/membership"
 	"github.com/federator/federator/signals/loadreport"
 )
@@ -61,22 +60,6 @@ func (r *Runner) world(ro *canary.Rollout, now time.Time) rollout.World {
 	return w
 }
 
-// settle waits until the catalog shows everything that this replica's Raft state holds.
-func (r *Runner) settle(ctx context.Context) error {
-	var version catalog.Version
-	r.Region.Read(func(s *state.State) { version = s.Version() })
-	return r.await(ctx, version)
-}
-
-func (r *Runner) await(ctx context.Context, version catalog.Version) error {
-	for r.Catalog.Version(r.self()).Compare(version) < 0 {
-		if !wait.For(ctx, 2*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
 // own identifies the current version of one of the region's objects. Call it before reading the
 // content, so that a change in between makes the write fail.
 func (r *Runner) own(kind catalog.ObjectKind, name string) state.RolloutWrite {
@@ -105,7 +88,7 @@ func (r *Runner) put(ctx context.Context, meta state.Meta, id string, events []s
 	for _, event := range events {
 		r.Log.Info("rollout: "+event, "rollout", id, "actor", meta.Actor)
 	}
-	return r.await(ctx, result.Version)
+	return r.Region.AwaitResult(ctx, r.Catalog, result)
 }
 
 // Do applies an operator's command to a rollout, and returns the new view.
@@ -120,7 +103,7 @@ func (r *Runner) Do(ctx context.Context, meta state.Meta, id string, c rollout.C
 			return nil, err
 		}
 		ballot := r.own(catalog.KindRolloutBallot, id)
-		if err := r.settle(ctx); err != nil {
+		if err := r.Region.AwaitCatalog(ctx, r.Catalog); err != nil {
 			return nil, err
 		}
 		v := r.Catalog.Rollout(id)

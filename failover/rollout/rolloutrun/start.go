@@ -183,7 +183,7 @@ func warnings(p *canary.Plan, w rollout.World, without []string) (all []string) 
 func (r *Runner) Start(ctx context.Context, meta state.Meta, req Request) (*canary.Plan, error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if err := errors.Join(r.Region.CatchUp(ctx), r.settle(ctx)); err != nil {
+	if err := r.Region.CatchUpCatalog(ctx); err != nil {
 		return nil, err
 	}
 	p, err := r.Plan(req)

@@ -82,8 +82,8 @@ func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey, wanted ca
 		return "", apierror.Refused(err)
 	}
 	var role catalog.Operator
-	o, err := s.Get(key.Kind, key.Name)
-	renewed := err == nil && json.Unmarshal(o.Spec, &role) == nil
+	o := s.Find(key.Kind, key.Name)
+	renewed := o != nil && json.Unmarshal(o.Spec, &role) == nil
 	credential := provenance.Operator(key.Name)
 	if renewed && (role.Role != wanted || s.Provenance.IsRevoked(o) || s.Provenance != nil && s.Provenance.IsTainted(credential)) {
 		if err := s.revoke(ctx, o); err != nil {
@@ -113,7 +113,7 @@ func (s *Service) revoke(ctx context.Context, credential *catalog.Object) error 
 
 // valid returns the roles or the machine tokens that are neither deleted nor revoked.
 func (s *Service) valid(kind catalog.ObjectKind) []*catalog.Object {
-	return slices.DeleteFunc(objectapi.Living(s.All(), kind), s.Provenance.IsRevoked)
+	return slices.DeleteFunc(s.Living(kind), s.Provenance.IsRevoked)
 }
 
 // maxKept limits the credentials in one "federator ca keep".
@@ -164,7 +164,7 @@ func (s *Service) RevokeOpenTokens(ctx context.Context, compromised catalog.Repl
 			errs = append(errs, err)
 		}
 	}
-	for _, o := range objectapi.Living(s.All(), token.KindMachine) {
+	for _, o := range s.Living(token.KindMachine) {
 		if o.Version.Region == s.Self.Region {
 			errs = append(errs, s.closeMachineToken(ctx, o))
 		}
