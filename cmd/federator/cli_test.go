@@ -209,10 +209,13 @@ func TestBackupIsKeptOnlyIfItIsComplete(t *testing.T) {
 	if b, err := os.ReadFile(path); err != nil || string(b) != "archive" {
 		t.Errorf("got %q, %v; want the file to contain the agent's backup", b, err)
 	}
-	// A second backup does not overwrite the first.
-	if _, errOut, code := runCLI(t, noStdin, "backup", path, "--socket", socket); code != exitFailed ||
-		!strings.Contains(errOut, "exists") {
-		t.Errorf("an existing file was overwritten: exit code %d, %s", code, errOut)
+	// A second backup does not overwrite the first. It is refused before any agent is asked, so the missing socket goes unnoticed.
+	if _, errOut, code := runCLI(t, noStdin, "backup", path, "--socket", path+".sock"); code != exitFailed ||
+		!strings.Contains(errOut, "file exists") {
+		t.Errorf("got exit code %d and %q, want a refusal of the existing file", code, errOut)
+	}
+	if b, err := os.ReadFile(path); err != nil || string(b) != "archive" {
+		t.Errorf("got %q, %v; want the first backup", b, err)
 	}
 }
 

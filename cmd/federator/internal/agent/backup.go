@@ -46,13 +46,15 @@ new machine. That needs no agent, and changes nothing. With --key-file, also dec
 			if args[0] == cli.StandardStream && cli.IsTerminal(a.Out) {
 				return usage.Errorf("a backup is binary data; redirect standard output, or pass a file name")
 			}
-			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
-				stream, err := agent.Backup(ctx, request)
-				if err != nil {
-					return err
-				}
-				return a.writeBackup(stream.Recv, args[0])
-			})
+			if args[0] == cli.StandardStream {
+				_, err := a.fetchBackup(cmd.Context(), request, a.Out)
+				return err
+			}
+			region, err := a.saveBackup(cmd.Context(), request, args[0])
+			if err != nil {
+				return err
+			}
+			return a.Print(region, output.Line("saved the state of region %s to %s", region.GetName(), args[0]))
 		},
 	}
 	cmd.Flags().StringSliceVar(&request.Recipients, "recipient", nil, "age public key that can decrypt the backup, in addition to the recovery key; repeatable")
@@ -62,26 +64,26 @@ new machine. That needs no agent, and changes nothing. With --key-file, also dec
 	return cmd
 }
 
-// writeBackup writes a backup to a file and prints a summary, or writes only the backup to standard output.
-func (a *app) writeBackup(next func() (*pb.BackupResponse, error), path string) error {
-	var header []byte // collects the backup's first line, a JSON header
-	receive := func() (*pb.BackupResponse, error) {
-		part, err := next()
-		if !bytes.Contains(header, []byte("\n")) && len(header) < maxBackupHeader {
-			header = append(header, part.GetData()...)
-			err = cmp.Or(err, requireKeys(header))
+// fetchBackup asks the agent for a backup, and writes it to w.
+func (a *app) fetchBackup(ctx context.Context, request *pb.BackupRequest, w io.Writer) (region *pb.Region, err error) {
+	err = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
+		stream, err := agent.Backup(ctx, request)
+		if err != nil {
+			return err
 		}
-		return part, err
-	}
-	if path == cli.StandardStream {
-		_, err := copyBackup(receive, a.Out)
+		var header []byte // collects the backup's first line, a JSON header
+		receive := func() (*pb.BackupResponse, error) {
+			part, err := stream.Recv()
+			if !bytes.Contains(header, []byte("\n")) && len(header) < maxBackupHeader {
+				header = append(header, part.GetData()...)
+				err = cmp.Or(err, requireKeys(header))
+			}
+			return part, err
+		}
+		region, err = copyBackup(receive, w)
 		return err
-	}
-	region, err := saveBackup(receive, path)
-	if err != nil {
-		return err
-	}
-	return a.Print(region, output.Line("saved the state of region %s to %s", region.GetName(), path))
+	})
+	return region, err
 }
 
 // maxBackupHeader limits how much of a backup is searched for its first line.
@@ -131,13 +133,13 @@ func (a *app) verifyBackup(path, keyFile string) error {
 		path, m.Region, m.TrustDomain, m.Taken.Format(time.RFC3339), keyNote))
 }
 
-// saveBackup writes the parts of a backup to a new file, which it removes again unless the backup is complete.
-func saveBackup(next func() (*pb.BackupResponse, error), path string) (*pb.Region, error) {
+// saveBackup creates the file before it asks the agent, and removes it again unless the backup is complete.
+func (a *app) saveBackup(ctx context.Context, request *pb.BackupRequest, path string) (*pb.Region, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	region, err := copyBackup(next, f)
+	region, err := a.fetchBackup(ctx, request, f)
 	if err == nil {
 		err = f.Sync()
 	}
