@@ -36,8 +36,6 @@ type VoterHooks struct {
 	// Leaving reports whether a registered replica is about to leave; nil means none is. It loses the
 	// leadership and its vote, and keeps receiving the log until its record is deleted.
 	Leaving func(catalog.Replica) bool
-	// Warn receives the warnings whenever they change; nil discards them.
-	Warn func([]string)
 	// CleanUpAfter is how long a non-voter must be dead before it is removed from the Raft
 	// configuration. It is added again when it returns. 0 means never.
 	CleanUpAfter time.Duration
@@ -52,10 +50,9 @@ type voterLoop struct {
 	hooks         VoterHooks
 	dead          map[string]time.Time // since when each server has been dead, by Raft ID
 	retryProofAt  map[string]time.Time // when a server whose proof failed may be tried again
-	warned        []string
-	newestIndex   uint64    // the index of the newest configuration, which the voters must catch up with
-	since         time.Time // when this loop first saw that configuration
-	previousIndex uint64    // the index of the previous configuration, or 0 if this replica did not lead then
+	newestIndex   uint64               // the index of the newest configuration, which the voters must catch up with
+	since         time.Time            // when this loop first saw that configuration
+	previousIndex uint64               // the index of the previous configuration, or 0 if this replica did not lead then
 	removal       pendingRemoval
 }
 
@@ -105,9 +102,6 @@ func newVoterLoop(n *Node, hooks VoterHooks) *voterLoop {
 	if hooks.Prove == nil {
 		hooks.Prove = func(context.Context, catalog.Replica) error { return nil }
 	}
-	if hooks.Warn == nil {
-		hooks.Warn = func([]string) {}
-	}
 	hooks.ProveTimeout = cmp.Or(hooks.ProveTimeout, 10*time.Second)
 	hooks.ProveAgain = cmp.Or(hooks.ProveAgain, 30*time.Second)
 	return &voterLoop{node: n, hooks: hooks, dead: map[string]time.Time{}, retryProofAt: map[string]time.Time{}}
@@ -118,14 +112,6 @@ func (l *voterLoop) forget() {
 	clear(l.dead)
 	clear(l.retryProofAt)
 	l.newestIndex, l.previousIndex = 0, 0
-	l.reportWarnings(nil)
-}
-
-func (l *voterLoop) reportWarnings(warnings []string) {
-	if !slices.Equal(warnings, l.warned) {
-		l.warned = warnings
-		l.hooks.Warn(warnings)
-	}
 }
 
 // reconcile changes the Raft configuration one step at a time, until it matches the plan or has to wait.
@@ -141,7 +127,6 @@ func (l *voterLoop) reconcile(ctx context.Context) {
 			return // not the leader any more, or shutting down
 		}
 		plan := Voters(candidates)
-		l.reportWarnings(plan.Warnings)
 		if plan.Action == ActNone || ctx.Err() != nil || l.awaitsVoters(candidates, replicas, index) {
 			return
 		}

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -48,8 +47,6 @@ type Plan struct {
 	// Action applies to the server ID.
 	Action Action
 	ID     string
-	// Warnings explain which failures the region cannot survive, and what to do.
-	Warnings []string
 }
 
 // Voters decides which replicas vote. The number of voters is the largest odd number up to
@@ -65,7 +62,6 @@ func Voters(candidates []Candidate) Plan {
 	}
 	slices.Sort(p.Target)
 	p.Action, p.ID = b.step(target)
-	p.Warnings = b.warnings()
 	return p
 }
 
@@ -75,15 +71,14 @@ type voterPlan struct {
 	voters   []Candidate
 	live     int            // the number of live voters
 	eligible map[string]int // the number of eligible candidates in each cluster
-	clusters int            // the number of clusters with a live, eligible candidate
+	alive    map[string]int // how many of those answer; it lacks the clusters without one
 }
 
 func newVoterPlan(candidates []Candidate) *voterPlan {
-	b := &voterPlan{all: slices.Clone(candidates), eligible: map[string]int{}}
+	b := &voterPlan{all: slices.Clone(candidates), eligible: map[string]int{}, alive: map[string]int{}}
 	slices.SortFunc(b.all, func(a, c Candidate) int {
 		return cmp.Or(a.AddedAt.Compare(c.AddedAt), strings.Compare(a.Name, c.Name), strings.Compare(a.ID, c.ID))
 	})
-	alive := map[string]bool{}
 	for _, c := range b.all {
 		if c.Voter {
 			b.voters = append(b.voters, c)
@@ -95,10 +90,9 @@ func newVoterPlan(candidates []Candidate) *voterPlan {
 			b.eligible[c.Cluster]++
 		}
 		if c.rank() < unfit && c.Alive {
-			alive[c.Cluster] = true
+			b.alive[c.Cluster]++
 		}
 	}
-	b.clusters = len(alive)
 	return b
 }
 
@@ -128,14 +122,15 @@ func (c *Candidate) rank() int {
 	}
 }
 
-// size returns how many voters there should be.
+// size returns how many voters there should be. Most of them must be alive, or a leaving voter would wait for a dead one to return.
 func (b *voterPlan) size() int {
 	for total := maxVoters; total > 1; total -= 2 {
-		available := 0
-		for _, n := range b.eligible {
+		available, live := 0, 0
+		for cluster, n := range b.eligible {
 			available += min(n, b.clusterLimit(total))
+			live += min(b.alive[cluster], b.clusterLimit(total))
 		}
-		if available >= total {
+		if available >= total && live >= quorum(total) {
 			return total
 		}
 	}
@@ -144,7 +139,7 @@ func (b *voterPlan) size() int {
 
 // clusterLimit returns how many of the total voters one cluster may have.
 func (b *voterPlan) clusterLimit(total int) int {
-	if b.clusters < 3 {
+	if len(b.alive) < 3 {
 		return total // one of two clusters always holds the majority, so a limit gains nothing
 	}
 	return max(total/2, 1) // fewer than half, so that the other clusters keep a quorum if this one fails
@@ -285,50 +280,4 @@ func (b *voterPlan) handOver(wanted map[string]bool) (Action, string) {
 		}
 	}
 	return ActNone, ""
-}
-
-func (b *voterPlan) warnings() []string {
-	var out []string
-	if b.live < quorum(len(b.voters)) && len(b.voters) > 0 {
-		out = append(out, fmt.Sprintf("quorum lost: %d of %d voters answer; see whether the other voters are stopped or only unreachable, and bring one back; use federator region recover only if their disks are lost", b.live, len(b.voters)))
-	}
-	switch b.registered() {
-	case 1:
-		out = append(out, "one replica only: the region's state is lost if this replica is lost; join two more replicas")
-	case 2:
-		out = append(out, "two replicas are one voter and a standby: if the voter is lost, the region needs federator region recover; join a third replica")
-	}
-	for _, c := range b.voters {
-		if !c.Alive && !c.Gone {
-			out = append(out, fmt.Sprintf("voter %s does not answer; see whether it is stopped or only unreachable, and bring it back; use federator leave only if it is permanently lost", c.Name))
-		}
-	}
-	return append(out, b.spreadWarnings()...)
-}
-
-func (b *voterPlan) registered() int {
-	n := 0
-	for _, c := range b.all {
-		if !c.Gone {
-			n++
-		}
-	}
-	return n
-}
-
-// spreadWarnings names the cluster whose loss would lose the quorum.
-func (b *voterPlan) spreadWarnings() []string {
-	votersByCluster := map[string]int{}
-	for _, c := range b.voters {
-		votersByCluster[c.Cluster]++
-	}
-	var out []string
-	for cluster, n := range votersByCluster {
-		couldSpread := len(b.voters) >= 3 && len(b.eligible) > 1 // there are several voters, and several clusters
-		if couldSpread && len(b.voters)-n < quorum(len(b.voters)) {
-			out = append(out, fmt.Sprintf("the region would lose its quorum if cluster %s failed: %d of %d voters run there; spread the replicas over three clusters", cluster, n, len(b.voters)))
-		}
-	}
-	slices.Sort(out)
-	return out
 }

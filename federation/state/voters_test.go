@@ -3,7 +3,6 @@ package state
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -171,6 +170,10 @@ func TestVoters(t *testing.T) {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, leavingVoter}, {"c", 3, deadVoter}},
 			want:     Plan{Target: []string{"a"}, Action: ActDemote, ID: "c"},
 		},
+		"dead voters that would be the majority go before the leaving ones": {
+			replicas: roster{{"a", 1, liveLeader}, {"b", 2, leavingVoter}, {"c", 2, leavingVoter}, {"d", 3, deadVoter}, {"e", 3, deadVoter}},
+			want:     Plan{Target: []string{"a"}, Action: ActDemote, ID: "d"},
+		},
 		"a long dead standby is taken out": {
 			replicas: roster{{"a", 1, liveLeader}, {"b", 2, expiredStandby}},
 			want:     Plan{Target: []string{"a"}, Action: ActRemove, ID: "b"},
@@ -202,33 +205,10 @@ func TestVoters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Voters(tc.replicas.candidates())
-			if diff := cmp.Diff(tc.want, got, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(Plan{}, "Warnings")); diff != "" {
+			if diff := cmp.Diff(tc.want, got, cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("plan (-want +got):\n%s", diff)
 			}
 		})
-	}
-}
-
-// Each replica is {ID, cluster, state}. The warnings must name the failure that the region has, or would not survive.
-func TestVoterWarnings(t *testing.T) {
-	for _, tc := range []struct {
-		replicas roster
-		want     string // a part of the warnings, or "" for none
-	}{
-		{roster{{"a", 1, liveLeader}}, "one replica only"},
-		{roster{{"a", 1, liveLeader}, {"b", 2, readyStandby}}, "join a third"},
-		{roster{{"a", 1, liveVoter}, {"b", 2, deadVoter}, {"c", 3, deadVoter}}, "region recover"},
-		{roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 2, liveVoter}}, "if cluster 1 failed"},
-		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, deadVoter}}, "voter c does not answer"},
-		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, liveVoter}}, ""},
-		// A region with only one cluster cannot spread its voters, so it gets no warning.
-		{roster{{"a", 1, liveLeader}, {"b", 1, liveVoter}, {"c", 1, liveVoter}}, ""},
-		{roster{{"a", 1, liveLeader}, {"b", 2, liveVoter}, {"c", 3, leavingVoter}}, "two replicas"},
-	} {
-		got := strings.Join(Voters(tc.replicas.candidates()).Warnings, "; ")
-		if !strings.Contains(got, tc.want) || (tc.want == "" && got != "") {
-			t.Errorf("%+v: warnings %q, expected %q", tc.replicas, got, tc.want)
-		}
 	}
 }
 
@@ -309,10 +289,10 @@ func checkSettled(t interface{ Fatalf(string, ...any) }, candidates []Candidate)
 			standbys = append(standbys, c)
 		}
 	}
-	// A leaving voter on which the quorum depends must stay until a dead one returns.
-	isLeaving := func(c Candidate) bool { return c.Gone && c.Alive }
-	mustWait := slices.ContainsFunc(voters, isLeaving) && countLive(voters) == quorum(len(voters))
-	if n := len(voters); n%2 == 0 || n > maxVoters && !mustWait {
+	if slices.ContainsFunc(voters, func(c Candidate) bool { return c.Gone }) {
+		t.Fatalf("a leaving replica still votes: %+v", candidates)
+	}
+	if n := len(voters); n%2 == 0 || n > maxVoters {
 		t.Fatalf("%d voters: %+v", n, candidates)
 	}
 	for cluster, n := range votersByCluster {

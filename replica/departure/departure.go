@@ -190,7 +190,7 @@ func (s *Service) findLeaver(name string, replicas []catalog.Replica) (leaver ca
 func (s *Service) remove(ctx context.Context, r *pb.LeaveRequest, leaver catalog.Replica, replicas []catalog.Replica) ([]string, error) {
 	warnings := s.afterLoss(leaver, replicas)
 	if len(warnings) > 0 && !r.GetForce() {
-		return nil, apierror.Unmet("NEEDS_FORCE", "%s; add another replica first, or pass --force to leave anyway", warnings[0])
+		return nil, apierror.Unmet("NEEDS_FORCE", "%s. Otherwise add another replica first, or pass --force to leave anyway", warnings[0])
 	}
 	switch err := s.handOver(ctx, leaver, r.GetCompromised()); {
 	case errors.Is(err, errNoHandover) && r.GetForce():
@@ -326,9 +326,10 @@ func lossWarnings(region, leaver string, remaining, usable, voters int, leaverVo
 	switch need := (max(voters-1, 1))/2 + 1; { // a majority of the voters that remain
 	case remaining == 0:
 		return []string{fmt.Sprintf("%s is the last replica of region %s, so no replica would be left to serve it; "+
-			"to remove the region, run federator region remove %s in another region", leaver, region, region)}
+			"to remove the region, run federator region delete %s in another region", leaver, region, region)}
 	case leaverVotes && usable < need:
-		return []string{fmt.Sprintf("without %s only %d of the %d other replicas of region %s answer, and %d are needed for a quorum",
+		return []string{fmt.Sprintf("without %s only %d of the %d other replicas of region %s answer, and %d are needed for a quorum; "+
+			"start those that federator members lists as dead, or remove them if they are permanently lost: federator leave NAME",
 			leaver, usable, remaining, region, need)}
 	}
 	return nil
