@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	codeIsolated = problem.DeclareForCluster("isolated", problem.Error, "No other region is reachable",
-		"The region cannot reach any other region.")
+	codeIsolated = problem.DeclareForCluster("isolated", problem.Error|problem.Warning, "No other region is reachable",
+		"The region cannot reach any other region. It can still admit and remove regions if it is the authority region.")
 	codeNodesOverlap = problem.DeclareForCluster("nodes-overlap", problem.Error, "Node addresses overlap",
 		"Two clusters use the same node addresses. Put them into [separate networks](networks.md#on-kubernetes).")
 	codePodsOverlap = problem.DeclareForCluster("pods-overlap", problem.Error|problem.Warning, "Pod networks overlap",
@@ -71,6 +71,7 @@ func Preflight(joining, to *Facts, w Wanted) []*pb.Problem {
 	to.examineBasics(l)
 	if to.Unreachable == "" {
 		to.examineInviter(l)
+		to.examineIsolation(l, false)
 	}
 	l.subject = "context " + joining.Context
 	joining.examineBasics(l)
@@ -102,11 +103,31 @@ func (f *Facts) examineInviter(l *problemList) {
 		l.noteIn(checksPods, severe, codeAgentSilent, "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
 	case !f.Agent.GetReady():
 		l.note(severe, codeAgentNotReady, "a replica that is ready", "it waits for "+strings.Join(f.Agent.GetWaitingFor(), "; "), f.at().Federator("check", ""))
-	case f.Agent.GetIsolated():
-		l.note(severe, codeIsolated, "a region that can reach the other regions", "all other regions are unreachable from there", f.at().Federator("check", ""))
 	case f.Ready < f.Replicas:
 		l.noteIn(checksPods, warning, codeReplicas, fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprint(f.Ready), f.at().Federator("check", ""))
 	}
+}
+
+// examineIsolation reports a region that reaches no other. With two regions, the loss of one looks like that, so the authority region
+// may go on. lacksVotes is true for a removal to which unreachable regions would have to agree.
+func (f *Facts) examineIsolation(l *problemList, lacksVotes bool) {
+	if !f.Agent.GetIsolated() {
+		return
+	}
+	severity, action := severe, "rule out a fault of its own network: "+f.at().Federator("check", "")
+	switch {
+	case !f.region(f.Agent.GetSelf().GetRegion()).GetAuthority():
+		action += "\n" + f.takeoverAdvice()
+	case lacksVotes:
+		action += "\nonly if the other regions are permanently lost, pass --force"
+	default:
+		severity = warning
+	}
+	l.note(severity, codeIsolated, "a region that can reach the other regions", "all other regions are unreachable from there", action)
+}
+
+func (f *Facts) takeoverAdvice() string {
+	return "only if the authority region is permanently lost: " + f.at().Federator("ca takeover", "--key-file RECOVERY-KEY")
 }
 
 func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {

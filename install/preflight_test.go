@@ -151,6 +151,13 @@ func TestPreflightProblems(t *testing.T) {
 			change: func(_, to *Facts, _ *Wanted) { to.Agent.Isolated = true },
 			want:   []string{"error isolated"},
 		},
+		"the authority region reaches no other region": {
+			change: func(_, to *Facts, _ *Wanted) {
+				to.Agent.Isolated = true
+				to.Agent.Regions[0].Authority = true
+			},
+			want: []string{"warning isolated"},
+		},
 		"one replica of the member is down": {change: func(_, to *Facts, _ *Wanted) { to.Ready = 2 }, want: []string{"warning replicas"}},
 		"not installed": {
 			change: func(joining, _ *Facts, _ *Wanted) { *joining = Facts{Context: "b", ID: "b", Minor: 34} },

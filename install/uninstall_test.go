@@ -1,14 +1,18 @@
 package install
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/kubernetes"
+	clienttesting "k8s.io/client-go/testing"
 )
 
 // uninstall refuses a cluster that is linked to others, or might be. --force overrides only the doubt. member("west", "east") is
@@ -71,5 +75,62 @@ func TestUninstallStopsTheReplicasAndThenDeletesTheNamespace(t *testing.T) {
 	}
 	if _, err := core.CoreV1().Namespaces().Get(t.Context(), c.Namespace, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 		t.Errorf("the namespace still exists: %v", err)
+	}
+}
+
+// The region of a cluster is in a ConfigMap. If that cannot be read, the cause must be shown, and Run must wait for the API server.
+func TestUnlinkShowsTheErrorOfTheAPIServer(t *testing.T) {
+	const cause = "etcdserver: request timed out"
+	leaving, core := fakeCluster(t)
+	core.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, errors.New(cause)
+	})
+	staying, _ := fakeCluster(t)
+	u := Unlink{Cluster: leaving, From: staying, Uninstall: true, Now: time.Now}
+	problems, _, err := u.Plan(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range problems {
+		if p.GetFound() == cause && p.GetSeverity() == "error" {
+			return
+		}
+	}
+	t.Errorf("no problem names the cause: %v", problems)
+}
+
+// A region whose only peer is lost counts as isolated. That must not prevent the removal of the peer.
+func TestUnlinkOfLostRegions(t *testing.T) {
+	for name, test := range map[string]struct {
+		lost       []string
+		authority  int // the index of the region; 0 is the one that stays
+		force      bool
+		want       []string
+		wantAdvice string
+	}{
+		"the only other region": {lost: []string{"b"}, want: []string{"warning isolated"}},
+		"one of two":            {lost: []string{"b", "c"}, want: []string{"error isolated"}, wantAdvice: "--force"},
+		"one of two, by force":  {lost: []string{"b", "c"}, force: true, want: []string{"warning isolated"}},
+		"the authority region": {
+			lost: []string{"b"}, authority: 1,
+			want: []string{"error isolated", "error authority"}, wantAdvice: "federator ca takeover",
+		},
+	} {
+		from := member("a", test.lost...)
+		from.Agent.Isolated = true
+		from.Agent.Regions[test.authority].Authority = true
+		for _, r := range from.Agent.Regions[1:] {
+			r.Reach = "out"
+		}
+		state := unlinkState{region: "b", from: from, force: test.force}
+		problems := state.problems()
+		if got := codes(problems); !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+		for _, p := range problems {
+			if !strings.Contains(p.GetAction(), test.wantAdvice) {
+				t.Errorf("%s: the advice for %s lacks %q: %s", name, p.GetCode(), test.wantAdvice, p.GetAction())
+			}
+		}
 	}
 }

@@ -91,11 +91,7 @@ func (u *Unlink) look(ctx context.Context, forPlan bool) (*unlinkState, error) {
 		}
 	}
 	if state.region == "" {
-		if state.cluster != nil && state.cluster.Unreachable == "" {
-			return state, nil // a cluster without an installation is not linked
-		}
-		return nil, errors.New("cannot determine the cluster's region; if the cluster no longer exists, omit --context, and pass --region, " +
-			"or --cluster if its region has other clusters")
+		return state, nil // the cluster has no installation, or its API server does not answer, which the state reports
 	}
 	if !forPlan {
 		return state, nil

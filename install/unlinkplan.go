@@ -3,6 +3,7 @@ package install
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -77,6 +78,10 @@ func (l *unlinkState) problems() []*pb.Problem {
 	if l.from.Unreachable == "" {
 		l.from.examineInviter(out) // a removal needs the same healthy replica as a join
 	}
+	if !l.keepsRegion() { // a region removes its own clusters without the others
+		hasVote := func(r *pb.RegionStatus) bool { return !r.GetOwn() && !r.GetRemoved() && r.GetName() != l.region }
+		l.from.examineIsolation(out, !l.force && slices.ContainsFunc(l.from.Agent.GetRegions(), hasVote))
+	}
 	if c := l.cluster; c != nil {
 		out.subject = "context " + c.Context
 		c.examineBasics(out)
@@ -114,7 +119,8 @@ func (l *unlinkState) problems() []*pb.Problem {
 	case region.GetAuthority():
 		out.note(severe, codeAuthority, "a region other than the authority region",
 			"it is the authority region, which admits and removes regions",
-			"first give that role to a region that stays, in a cluster of region "+l.region+": federator ca handover NEW-REGION")
+			"first give that role to a region that stays, in a cluster of region "+l.region+": federator ca handover NEW-REGION\n"+
+				l.from.takeoverAdvice())
 	case region.GetOwn():
 		out.note(severe, codeOwnRegion, "--from to name a cluster in another region",
 			"it names a cluster in region "+l.region+" itself",

@@ -69,7 +69,7 @@ func TestClusterAndMachineFlagValidation(t *testing.T) {
 		{"unlink --region eu-central --from us-west", exitFailed, "(api-unreachable)"},
 		{"unlink --region eu-central", exitUsage, "--from is missing"},
 		{"unlink --context us-west", exitUsage, "--from is missing"},
-		{"unlink --context us-west --from EU", exitFailed, "omit --context, and pass --region"},
+		{"unlink --context us-west --from EU", exitFailed, "if the cluster no longer exists: federator unlink --region REGION"},
 		{"unlink --context us-west --region us-west --from EU", exitFailed, "federator unlink --region us-west --from EU"},
 		{"export checkout --context us-west", exitUsage, "--namespace is missing"},
 		{"export checkout -n shop --context us-west", exitFailed, "127.0.0.1:1"},
