@@ -87,7 +87,7 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 	}
 	if a.Region.About().NeedsEpoch { // the other regions' copies of the registry could still undo the removal
 		return nil, rpc.Error(codes.FailedPrecondition, "RECOVERING",
-			"the authority region was restored or recovered, and is still asking the other regions for its registry; try again in 15 s")
+			"the authority region was restored or recovered, and is still asking the other regions for its registry; try again in 15 s, or see federator check")
 	}
 	var removal state.Command = &state.RemoveRegion{Region: region}
 	target := a.Region.Record(region)

@@ -158,7 +158,7 @@ func (p *Plan) TakeOver(region string, o Order, stolen bool, now time.Time) ([]s
 		effects = append(effects, "The spare root is not acknowledged everywhere yet. Workloads that lack it reject other workloads until they renew.")
 	}
 	if region != p.Authority {
-		effects = append(effects, fmt.Sprintf("Region %s becomes the authority. If %s returns it is an ordinary region; until then rotations wait for it, or for federator region remove %[2]s.", region, p.Authority))
+		effects = append(effects, fmt.Sprintf("Region %s becomes the authority. If %s returns it is an ordinary region; until then rotations wait for it, or for federator region delete %[2]s.", region, p.Authority))
 	}
 	for _, k := range p.Root.In(Prepared, Published) {
 		k.Phase, k.Since = Old, now

@@ -138,8 +138,8 @@ func (l *KeyHistory) Key(id identity.KeyID) *Key {
 	return nil
 }
 
-// Settled reports whether no rotation is under way.
-func (l *KeyHistory) Settled() bool { return l.Round == 0 && len(l.Listed()) == 1 }
+// Settled reports whether no rotation is under way. The first spare root after a takeover has no round, and no predecessor.
+func (l *KeyHistory) Settled() bool { return l.Round == 0 && len(l.Listed()) == 1 && l.Active() != nil }
 
 func (l *KeyHistory) hasTaintedKey() bool {
 	return slices.ContainsFunc(l.Listed(), func(k *Key) bool { return k.Tainted })

@@ -151,7 +151,7 @@ func (w World) TaintRisk(region string) []string {
 	effects := []string{"Replicas still trust the stolen CA until every replica has acknowledged the new one. Until then, the holder of the stolen key can act as any operator, and as a replica of " + region + "."}
 	skip := fmt.Sprintf("run in the authority region %s: federator ca rotate intermediate --region %s --without %s", w.Plan.Authority, region, cmp.Or(strings.Join(regions, ","), "REGION"))
 	if w.Report(region) == nil {
-		effects = append(effects, "Region "+region+" must create its new key, and has not reported recently. If it is lost, revoke its CA with: federator region remove "+region)
+		effects = append(effects, "Region "+region+" must create its new key, and has not reported recently. If it is lost, revoke its CA with: federator region delete "+region)
 	}
 	if len(absent) == 0 {
 		return append(effects, "That takes seconds if all replicas answer. If federator check names one that does not, "+skip)

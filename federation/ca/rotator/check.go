@@ -130,6 +130,10 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 	if rotation.Level(w.GetLevel()) == rotation.Authority {
 		p.Expected = "all replicas follow the new authority region"
 		p.Action = "start it, check the network, or remove it; the former authority region keeps the root meanwhile"
+		if w.GetWho() == "" && w.GetRegion() == a.CA.GetAuthorityRegion() {
+			p.Action = "check whether the successor's replicas are running and reachable, because no region can join or be removed meanwhile. " +
+				"Only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY"
+		}
 		return p, rotation.Why(w.GetWhy()) == rotation.Silent
 	}
 	const meanwhile = "the old key stays in use meanwhile"
@@ -137,6 +141,9 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 	case rotation.Silent: // a region or a replica does not answer
 		p.Action = seeRotation + "start it, or check the network; " + meanwhile + ". To continue without it, run " +
 			a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
+		if a.awaitsOwnKey(w) {
+			p.Action = ownKeyAdvice(w)
+		}
 	case rotation.OldClient:
 		p.Action = seeRotation + "upgrade federator in these clients. To continue although they will fail, run " +
 			a.inAuthority(rotateCommand(w)+" --without-workloads")

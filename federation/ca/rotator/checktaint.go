@@ -57,6 +57,18 @@ func (a advisor) trustsStolenCA(w *pb.RotationWait) bool {
 	return a.hasKey(w, rotation.Tainted) && !rootReplaced
 }
 
+// awaitsOwnKey reports whether a region has yet to create its next CA key. No rotation can skip that.
+func (a advisor) awaitsOwnKey(w *pb.RotationWait) bool {
+	isOwnCA := rotation.Level(w.GetLevel()) == rotation.Intermediate && w.GetWho() == "" && w.GetRegion() == w.GetOf()
+	hasReplacedKey := a.hasKey(w, rotation.Active) && a.hasKey(w, rotation.Old, rotation.Tainted)
+	return isOwnCA && !hasReplacedKey && !a.hasKey(w, rotation.Prepared, rotation.Published)
+}
+
+func ownKeyAdvice(w *pb.RotationWait) string {
+	return "check whether its replicas are running, because the region must create its new key; see which answer: federator members. " +
+		"Only if it is lost or cannot be trusted, run federator region delete " + w.GetRegion()
+}
+
 // stalledTaint reports a wait that keeps a stolen CA trusted.
 func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 	if !a.trustsStolenCA(w) {
@@ -71,13 +83,9 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 		Found:    w.GetText() + "; " + risk,
 		Affects:  feature.OfRegion(w.GetRegion())}
 	skip := "To stop waiting, run " + a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
-	waitsForTaintedRegion := w.GetWho() == "" && w.GetRegion() == w.GetOf() // for the whole region whose CA is replaced
 	switch why := rotation.Why(w.GetWhy()); {
-	case why == rotation.Silent && waitsForTaintedRegion && !a.hasKey(w, rotation.Prepared, rotation.Published, rotation.Active):
-		// The region itself creates its next key, so the taint cannot skip it.
-		p.Action = "check whether its replicas are running, because the region must create its new key; see which answer: " +
-			"federator members. " +
-			"Only if it is lost or cannot be trusted, run federator region remove " + w.GetRegion()
+	case why == rotation.Silent && a.awaitsOwnKey(w):
+		p.Action = ownKeyAdvice(w)
 	case why == rotation.Silent: // a region or a replica does not answer
 		p.Action = seeRotation + "start it, or check the network. " + skip
 	case why == rotation.Files, why == rotation.OldClient, why == rotation.Caches: // workloads may still have an older bundle
@@ -101,7 +109,7 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 		}
 		removeRegion := ""
 		if r.Region != a.CA.GetAuthorityRegion() {
-			removeRegion = "; if the intruder controls that region, run " + a.inAuthority("federator region remove "+r.Region+" --force")
+			removeRegion = "; if the intruder controls that region, run " + a.inAuthority("federator region delete "+r.Region+" --force")
 		}
 		out = append(out, feature.Problem{
 			Severity: feature.Error, Code: codeTaintedReplica, Subject: "replica " + r.Region + "/" + r.Name,

@@ -229,6 +229,9 @@ func (r *Rotator) acceptAuthority(ctx context.Context, plan *rotation.Plan) erro
 func (r *Rotator) withHandover(progress *pb.RotationProgress, plan *rotation.Plan) *pb.RotationProgress {
 	pending := rotation.Wait{Level: rotation.Authority, Why: rotation.Behind}
 	switch {
+	case plan.Handover != nil && r.Authority.Silent(plan.Authority):
+		pending.Region = plan.Authority
+		pending.Why = rotation.Silent
 	case slices.ContainsFunc(progress.GetWaits(), func(w *pb.RotationWait) bool { return w.GetLevel() == string(rotation.Authority) }):
 		return progress
 	case plan.Handover != nil:

@@ -119,7 +119,7 @@ func (r *Rotator) Fault() error {
 	if leadsAuthority && held.KeyFor(plan.Root.Active().ID) == nil && r.progressAge() > validFor {
 		if plan.Handover != nil {
 			return fmt.Errorf("this region has not received the root from %s; start that region, or check the network; "+
-				"only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY", plan.Handover.From)
+				"only if it is permanently lost, or one of the two was restored since, run federator ca takeover --key-file RECOVERY-KEY", plan.Handover.From)
 		}
 		return errRootReplaced
 	}

@@ -3,6 +3,7 @@ package rotator
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -57,7 +58,42 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 		return nil, nil, failedPrecondition("expected the key of the spare root %s, found another; run the command again", rev.plan.Root.Active().ID.Short())
 	}
 	rev.entries = entriesOf(req, effects)
-	return &pb.ChangeCAResponse{Plan: effects}, rev.plan, r.moveAuthority(ctx, rev, r.Members.Registry(), rotation.TakeoverLead)
+	return &pb.ChangeCAResponse{Plan: effects}, rev.plan, r.moveAuthority(ctx, rev, r.inheritedRegistry(rev), rotation.TakeoverLead)
+}
+
+// inheritedRegistry returns the registry with which a takeover begins. That is normally the copy of the former authority region's.
+//
+// A restored region has no such copy if that region is lost, or has handed its role over since the backup. It then derives the members
+// from the signed plan. Before it publishes them, it takes the newer records of the regions that answer; see [registry.Registry.RenewEpoch].
+func (r *Rotator) inheritedRegistry(rev *revision) []*catalog.Region {
+	regions, self := r.Members.Registry(), r.Members.Self.Region
+	if slices.ContainsFunc(regions, func(region *catalog.Region) bool { return region.Name == self }) {
+		return regions
+	}
+	regions = nil
+	for _, history := range rev.plan.Regions {
+		ca := history.Active()
+		region := &catalog.Region{
+			Name:         history.Region,
+			Epoch:        max(history.Epoch, r.Members.Catalog.Version(history.Region).Epoch),
+			Founder:      ca.ID.String(), // the founder's key is unknown, and no join may match this one
+			Intermediate: ca.Certificate,
+			Since:        rev.now,
+		}
+		for _, replica := range slices.Concat(r.Members.Seeds, r.Members.Of(region.Name)) {
+			if replica.Region == region.Name && replica.Cluster != "" { // of a replica that has only called, just the address is known
+				region.Seed = &replica
+				region.Clusters = append(region.Clusters, replica.Cluster)
+			}
+		}
+		r.Members.Catalog.Records(region.Name, catalog.RecordCluster, func(record *catalog.Record) bool {
+			region.Clusters = append(region.Clusters, record.Cluster.Name)
+			return true
+		})
+		region.Clusters = slices.Compact(slices.Sorted(slices.Values(region.Clusters)))
+		regions = append(regions, region)
+	}
+	return regions
 }
 
 // moveAuthority makes the local region the authority region, with a registry. The sequence of its trust list rises by lead, to
