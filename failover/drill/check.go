@@ -205,7 +205,7 @@ func (ev *evaluator) regions() []Finding {
 		if reach := c.Reach[name]; reach != catalog.Reachable && !c.Isolated {
 			f := Finding{Code: RegionUnreachable, Severity: Blocks, Subject: "region " + name,
 				Found: "it is " + reach.String() + ", seen from " + c.Region,
-				Do:    "fix that first; only if the region is permanently lost, run federator region remove " + name}
+				Do:    "fix that first; only if the region is permanently lost, run federator region delete " + name}
 			if name == drilledRegion { // only warn, because drilling a region that has already failed does no harm
 				f.Severity = Warns
 			}

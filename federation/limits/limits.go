@@ -56,7 +56,7 @@ type Limit struct {
 
 // The limits that do not depend on the size of the federation.
 var (
-	Regions        = Limit{"regions", "federation", MaxRegions, "join an existing region, or remove an unused one with federator region delete REGION"}
+	Regions        = Limit{"regions", "federation", MaxRegions, "check whether an existing region can be joined; only if one is unused, run federator region delete REGION"}
 	Clusters       = Limit{"clusters", "federation", MaxClusters, "join an existing cluster, or remove the replicas of an unused one with federator leave NAME"}
 	Replicas       = Limit{"replicas", "federation", MaxReplicas, "remove replicas that are not needed with federator leave NAME"}
 	RegionReplicas = Limit{"replicas", "region", MaxRegionReplicas, "join another region, or remove replicas that are not needed with federator leave NAME"}

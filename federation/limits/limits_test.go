@@ -33,7 +33,7 @@ func TestJoinsAtTheLimits(t *testing.T) {
 		want  string
 	}{
 		"the last region":                    {Usage{Regions: MaxRegions - 1}, region, ""},
-		"one region too many":                {Usage{Regions: MaxRegions}, region, "at most 120 regions in a federation; join an existing region"},
+		"one region too many":                {Usage{Regions: MaxRegions}, region, "at most 120 regions in a federation; check whether an existing region"},
 		"a cluster at the limit of regions":  {Usage{Regions: MaxRegions}, cluster, ""},
 		"the last cluster":                   {Usage{Clusters: MaxClusters - 1}, cluster, ""},
 		"one cluster too many":               {Usage{Clusters: MaxClusters}, cluster, "500 clusters"},

@@ -61,6 +61,12 @@ func (m *Members) SetAuthority(region string) {
 	m.Catalog.SetAuthority(region)
 }
 
+// Designated returns the authority region of the newest signed lineage. During a handover, that is the successor.
+func (m *Members) Designated() string {
+	region, _ := m.designated.Load().(string)
+	return region
+}
+
 // Of returns the known replicas of a region. Until its records have arrived, those include the seeds of the join or the backup.
 func (m *Members) Of(region string) []catalog.Replica {
 	var out []catalog.Replica
@@ -336,7 +342,7 @@ type registrySource struct {
 // currentRegistry returns the index, and rebuilds it if the authority region has published anything since.
 func (m *Members) currentRegistry() *registry {
 	authority := m.Authority()
-	designated, _ := m.designated.Load().(string)
+	designated := m.Designated()
 	// The version is read before the records, so the index is never older than its source says.
 	source := registrySource{authority, designated, m.Catalog.Version(authority), m.Catalog.Partial(authority), m.Catalog.Repairs()}
 	if cached := m.registry.Load(); cached != nil && cached.source == source {

@@ -44,7 +44,7 @@ func (v *View) checkTrust() []feature.Problem {
 	case !v.OwnCA.IsZero() && !v.Trust.Lists(v.OwnCA):
 		p.Expected = "the trust list contains the CA of this replica's certificate"
 		p.Found = "it lists another CA for this region than " + v.OwnCA.Short() + ", so other replicas reject this one"
-		p.Action = "wait for a minute after a restore or a partition, and compare with federator ca status. If the region was restored, " +
+		p.Action = "wait for a minute after a restore or a partition, and check whether federator ca status lists that CA. If the region was restored, " +
 			"restore a newer backup. Only if all of its replicas keep reporting this, stop them, run federator region delete " +
 			v.Self.Region + " in another region, and join it again with empty data directories"
 	default:

@@ -76,11 +76,7 @@ func (v *View) checkReach() []feature.Problem {
 		case catalog.ControlPlaneLost:
 			p.Found += v.failingProbes(r.Name)
 		case catalog.Out:
-			p.Action += ". Only if the region is permanently lost, run "
-			if r.Authority { // the authority region cannot be removed
-				p.Action += "federator ca takeover --key-file RECOVERY-KEY, and then "
-			}
-			p.Action += "federator region remove " + r.Name
+			p.Action += removalAdvice(r)
 		}
 		if v.awaitsStream(r) {
 			p.Expected = "heartbeats and a replication stream"
@@ -89,6 +85,23 @@ func (v *View) checkReach() []feature.Problem {
 		out = append(out, p)
 	}
 	return out
+}
+
+// removalAdvice returns the sentence that says how to go on without some unreachable regions.
+func removalAdvice(lost ...*RegionView) string {
+	var names, commands []string
+	if slices.ContainsFunc(lost, func(r *RegionView) bool { return r.Authority || r.designated }) { // such a region cannot be removed
+		commands = append(commands, "federator ca takeover --key-file RECOVERY-KEY")
+	}
+	verb, force := " is", ""
+	if len(lost) > 1 { // they cannot agree to each other's removal
+		verb, force = " are", " --force"
+	}
+	for _, r := range lost {
+		names = append(names, r.Name)
+		commands = append(commands, "federator region delete "+r.Name+force)
+	}
+	return ". Only if " + strings.Join(names, " and ") + verb + " permanently lost, run " + strings.Join(commands, ", and then ")
 }
 
 // startNewRegion precedes the advice for a region without data. A region is a member before its first replica has started.
@@ -104,16 +117,22 @@ func (v *View) isolatedProblem() feature.Problem {
 		Affects:  feature.OfRegion(v.Self.Region),
 		Expected: "an answer from at least one other region",
 		Found:    "all other regions are unreachable, so the fault is probably here; their last known state is served, marked stale",
-		Action:   "check the network from this region to the others: UDP to their gossip ports, and TCP to their peer ports",
-		Since:    v.isolatedSince(),
+		Action: "check whether this region can reach the others: UDP to their gossip ports, and TCP to their peer ports; " +
+			"see when they last answered: federator members",
+		Since: v.isolatedSince(),
 	}
 	others := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() })
+	if len(others) > 0 && len(others) < minSplit {
+		p.Action += removalAdvice(others...)
+	}
 	switch {
 	case slices.ContainsFunc(v.Regions, v.awaitsStream):
 		p.Action = awaitedStreamAction
 	case len(others) == 1 && others[0].hasNoData():
 		p.Found = fmt.Sprintf("the only other region, %s, is unreachable, and no data has arrived from it", others[0].Name)
 		p.Action = startNewRegion + p.Action
+	case len(others) == 1:
+		p.Found = fmt.Sprintf("the only other region, %s, is down, or this one is cut off; its last known state is served, marked stale", others[0].Name)
 	}
 	return p
 }
@@ -160,7 +179,8 @@ func (v *View) checkStreams() []feature.Problem {
 		}
 		switch {
 		case r.hasNoData():
-			p.Action = startNewRegion + p.Action
+			p.Action = startNewRegion + "check whether it is running and its peer ports are reachable over TCP; " +
+				"see the stream's error: federator status" + removalAdvice(r)
 			p.Code, p.Found = codeRegionUnknown, strings.TrimSuffix("no data has arrived from this region: "+p.Found, ": ")
 		case v.freshness(r) != "fresh":
 			p.Found = strings.TrimPrefix(v.note(r)+": "+p.Found, ": ")

@@ -332,8 +332,9 @@ func (v *View) checkEpoch() []feature.Problem {
 	}
 	if v.About.NeedsEpoch {
 		out = append(out, feature.Problem{Severity: severe, Code: codeNeedsEpoch, Subject: v.regionSubject(), Expected: "an epoch issued by the authority region",
-			Found:  "the region was recovered or restored, and publishes nothing until it has a new epoch",
-			Action: "wait, because the region requests an epoch every second; if this persists, make sure that the authority region is running and reachable"})
+			Found: "the region was recovered or restored, and publishes nothing until it has a new epoch",
+			Action: "wait, because the region requests an epoch every second; if this persists, check whether the authority region is running and reachable: " +
+				"federator status. Only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY"})
 	}
 	if v.About.ObjectsSuspect {
 		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(),

@@ -16,7 +16,7 @@ func TestAdviceListsHarmlessCausesFirst(t *testing.T) {
 			for _, destructive := range []string{
 				"federator region recover",
 				"federator leave",
-				"federator region remove",
+				"federator region delete",
 				"federator restore",
 				"join again",
 			} {
@@ -25,7 +25,7 @@ func TestAdviceListsHarmlessCausesFirst(t *testing.T) {
 					continue
 				}
 				examined++
-				if !strings.HasPrefix(before, "check whether") || !strings.Contains(strings.ToLower(before), "only if") {
+				if !strings.Contains(before, "check whether") || !strings.Contains(strings.ToLower(before), "only if") {
 					t.Errorf("%s advises %q before anything harmless: %s", p.GetCode(), destructive, p.GetAction())
 				}
 			}

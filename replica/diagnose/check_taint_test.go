@@ -77,7 +77,7 @@ var _ = registerCases(
 		name:     "a taint waits for the tainted region's key",
 		setup:    withWaitingRotation(waitFor(rotation.Intermediate, "eu-central", "", rotation.Silent), rotation.Tainted),
 		want:     []finding{{Severity: "error", Code: "taint-waits", Subject: "region eu-central"}},
-		wantText: "federator region remove eu-central",
+		wantText: "federator region delete eu-central",
 	},
 	problemCase{
 		name:     "the root of a taint waits for workloads",
@@ -175,7 +175,7 @@ func TestAdviceForLostAuthorityStartsWithTakeover(t *testing.T) {
 	lost.Authority = true
 	lost.Reach = catalog.Out
 	if found := v.checkReach(); len(found) != 1 ||
-		!strings.Contains(found[0].Action, "federator ca takeover --key-file RECOVERY-KEY, and then federator region remove asia-east") {
+		!strings.Contains(found[0].Action, "federator ca takeover --key-file RECOVERY-KEY, and then federator region delete asia-east") {
 		t.Errorf("expected the advice to take over before removing the region, found %v", found)
 	}
 }

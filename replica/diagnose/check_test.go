@@ -358,7 +358,7 @@ func regionCases() []problemCase {
 		name:     "a region is out",
 		setup:    reach(catalog.Out),
 		want:     []finding{{Severity: "error", Code: "region-out", Subject: "region eu-central"}},
-		wantText: "federator region remove eu-central",
+		wantText: "federator region delete eu-central",
 	}, {
 		name: "a removed region is not reported",
 		setup: func(v *View) {
@@ -755,11 +755,30 @@ func writeCases() []problemCase {
 		setup: func(v *View) {
 			v.policies().Policies = []catalog.PolicyStanding{
 				clusterPolicy(catalog.StandsRefused, "mars"),
-				clusterPolicy(catalog.StandsBehindOlder, "mars"),
 			}
 		},
 		want:     []finding{{Severity: "warning", Code: "policy-refused", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
 		wantText: "refused by export rule payments",
+	}, {
+		name: "an older policy overrides that of a cluster",
+		setup: func(v *View) {
+			older := clusterPolicy(catalog.StandsInForce, "us-west")
+			older.Cluster = "east-1"
+			differing, equal := clusterPolicy(catalog.StandsBehindOlder, "eu-central"), clusterPolicy(catalog.StandsBehindOlder, "us-west")
+			differing.Winner = older.PolicyOrigin
+			equal.Winner = older.PolicyOrigin
+			equal.Cluster = "west-2"
+			v.policies().Policies = []catalog.PolicyStanding{older, differing, equal}
+		},
+		want:     []finding{{Severity: "warning", Code: "policy-overridden", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
+		wantText: "ResolutionPolicy shop/nearest of cluster east-1 is older",
+	}, {
+		name: "an operator's policy overrides that of a cluster",
+		setup: func(v *View) {
+			v.policies().Policies = []catalog.PolicyStanding{clusterPolicy(catalog.StandsBehindOperator, "eu-central")}
+		},
+		want:     []finding{{Severity: "info", Code: "policy-overridden", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
+		wantText: "federator get resolutionpolicy shop/checkout",
 	}, {
 		name: "a policy of a cluster names an unknown region",
 		setup: func(v *View) {

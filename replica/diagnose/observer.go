@@ -122,7 +122,7 @@ func (o *Observer) AddRegions(v *View) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		r := &RegionView{
-			Name: name, Own: name == o.Self.Region, Authority: name == o.Known.Authority(),
+			Name: name, Own: name == o.Self.Region, Authority: name == o.Known.Authority(), designated: name == o.Known.Designated(),
 			Record: registry[name], Version: o.Catalog.Version(name), Reach: v.Conditions.Reach[name],
 			Since: o.ReachSince(name), Link: links[name], RTT: v.Conditions.RTT[name],
 		}

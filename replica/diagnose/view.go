@@ -76,6 +76,7 @@ type RegionView struct {
 	Name        string
 	Own         bool // whether it is this replica's region
 	Authority   bool
+	designated  bool            // whether it is the authority region, or is becoming that in a handover
 	Record      *catalog.Region // nil if the registry does not list it
 	Version     catalog.Version
 	Reach       catalog.Reach

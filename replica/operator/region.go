@@ -25,7 +25,7 @@ func (s *Server) RemoveRegion(ctx context.Context, r *pb.RemoveRegionRequest) (*
 	switch known := s.Known.Regions(); {
 	case record == nil && !slices.Contains(known, name):
 		return nil, apierror.Missing("region", name, known)
-	case name == s.Known.Authority():
+	case name == s.Known.Authority(), name == s.Known.Designated():
 		return nil, apierror.Unmet("AUTHORITY", "region %s is the authority region and cannot be removed, because regions need it to join or be removed; first run there: federator ca handover NEW-REGION. If it is permanently lost, run in another region: federator ca takeover --key-file RECOVERY-KEY", name)
 	case name == s.Self.Region:
 		return nil, apierror.Unmet("OWN_REGION", "this replica belongs to region %s; run the command in another region, for example on a replica of %s", name, s.Known.Authority())

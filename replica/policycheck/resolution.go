@@ -27,9 +27,12 @@ var (
 		"A policy names an unknown service.")
 	codePolicyRefused = problem.Declare("policy-refused", problem.Warning, "Resolution policy has no effect",
 		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because its cluster may not export the service.")
+	codePolicyOverridden = problem.Declare("policy-overridden", problem.Warning|problem.Info, "Resolution policy is overridden",
+		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because an older one with other settings (warning) or "+
+			"an operator's policy takes precedence.")
 )
 
-// checkPolicies reports policies that are unreadable or refused, or that name unknown regions or
+// checkPolicies reports policies that are unreadable, refused or overridden, or that name unknown regions or
 // services.
 func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 	var known []string
@@ -65,6 +68,10 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 				Action:   "delete the policy if the service will not be exported again"})
 		}
 	}
+	written := map[catalog.PolicyOrigin]*catalog.Policy{}
+	for i := range s.Policies {
+		written[s.Policies[i].PolicyOrigin] = &s.Policies[i].Policy
+	}
 	for i := range s.Policies {
 		p := &s.Policies[i]
 		subject := fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s", p.Namespace, p.Name, p.Cluster)
@@ -76,6 +83,19 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 				Action: "delete the ResolutionPolicy, or allow the cluster in one of the export rules for the service: " +
 					"federator get exportrule " + p.Rules[0] + " -o yaml",
 				Affects: feature.OfService(p.About())})
+		case p.Standing == catalog.StandsBehindOlder && !p.Policy.MeansTheSame(*written[p.Winner]): // equal copies are usual
+			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyOverridden, Subject: subject,
+				Expected: "the same policy for " + p.About().String() + " in every cluster that has one",
+				Found: fmt.Sprintf("it has no effect, because ResolutionPolicy %s/%s of cluster %s is older, and has other settings",
+					p.Winner.Namespace, p.Winner.Name, p.Winner.Cluster),
+				Action:  "delete one of the two with kubectl, or make them equal; a cluster keeps its policies when federator is uninstalled",
+				Affects: feature.OfService(p.About())})
+		case p.Standing == catalog.StandsBehindOperator:
+			out = append(out, feature.Problem{Severity: feature.Info, Code: codePolicyOverridden, Subject: subject,
+				Expected: "one policy for " + p.About().String(),
+				Found:    "it has no effect, because an operator's policy takes precedence",
+				Action:   "compare them, and delete the one that is not wanted: federator get resolutionpolicy " + p.About().String() + " -o yaml",
+				Affects:  feature.OfService(p.About())})
 		case p.Standing == catalog.StandsInForce && len(strays) > 0:
 			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRegion, Subject: subject,
 				Expected: "regions of the federation",
