@@ -40,13 +40,19 @@ const (
 	regionEvacuated    rareState = "an evacuation moved traffic"
 	failbackHeld       rareState = "a failback was held"
 	capacityExceeded   rareState = "a capacity moved traffic"
+	takeoverPrescribed rareState = "check prescribed a takeover"
+	deletionPrescribed rareState = "check prescribed the deletion of a region"
+	recoveryPrescribed rareState = "check prescribed the recovery of a region"
+	leavePrescribed    rareState = "check prescribed the removal of a replica"
+	errorFollowed      rareState = "an error prescribed another region or flag"
 )
 
 func rareStates() []rareState {
 	return []rareState{
 		tookOver, handedOver, regionDeleted, regionJoined, clusterLost, clusterDeleted, revivedAfterRewind, writeLost, drillRan,
 		progressRequired, answersRequired, machineRegistered, leaseHeld, rolloutFinished, rolloutAborted, abortOverruled, regionEvacuated,
-		failbackHeld, capacityExceeded, zoneLost, gridHidden,
+		failbackHeld, capacityExceeded, zoneLost, gridHidden, takeoverPrescribed, deletionPrescribed, recoveryPrescribed, leavePrescribed,
+		errorFollowed,
 	}
 }
 
@@ -59,7 +65,8 @@ func (f *simFederation) reachIf(s rareState, err error) {
 }
 
 // TestEmergencies applies random faults and operator commands to a simulated federation. Once the faults have ended, all replicas
-// must agree, and no acknowledged command may be lost without a report; see siminvariants_test.go.
+// must agree, and no acknowledged command may be lost without a report; see siminvariants_test.go. Where something is
+// permanently lost, the commands that check and errors prescribe must lead there; see simadvice_test.go.
 //
 // A seed fixes the faults and commands, but not the replicas' own random timers, so a failure may need a few runs to recur.
 // "make replay" fixes those too.

@@ -483,6 +483,31 @@ func TestEmergencyCases(t *testing.T) {
 		}},
 		{"a removed region takes over, and taints its CA", []int{1, 1, 1}, func(f *simFederation) { f.taintAfterRemoval(3) }},
 		{"a region is removed, and one that takes over taints its CA", []int{1, 1, 1}, func(f *simFederation) { f.taintAfterRemoval(2) }},
+		{"the successor of a handover is restored from an earlier backup", []int{1, 1}, func(f *simFederation) {
+			f.handOverAfterBackup()
+			f.restore(f.regions[1], atOldAddress)
+		}},
+		{"the first region is retired, and its successor is restored from an earlier backup", []int{1, 1}, func(f *simFederation) {
+			f.handOverAfterBackup()
+			f.loseRegion(f.regions[0])
+			f.awaitAgreement()
+			f.restore(f.regions[1], atNewAddress)
+		}},
+		{"the successor of a handover is lost before it has the root", []int{1, 1, 1}, func(f *simFederation) {
+			must.OK(f.t, f.handOver(f.node(1, 1), f.regions[1]))
+			f.loseRegion(f.regions[1])
+			f.wait(5 * time.Second)
+			for _, n := range f.running() {
+				if !slices.ContainsFunc(f.problems(n), func(p *pb.Problem) bool { return strings.HasPrefix(p.GetFound(), "handover") }) {
+					f.t.Errorf("check at %s does not mention the handover", n)
+				}
+			}
+		}},
+		{"a region is lost before it has created its next CA", []int{1, 1}, func(f *simFederation) {
+			f.loseRegion(f.regions[1])
+			must.OK(f.t, f.rotateCA(f.node(1, 1), "r2"))
+			f.wait(12 * time.Second) // until its last report has expired
+		}},
 		{"a backup is taken right after a restore, and restored", []int{1, 1}, func(f *simFederation) {
 			f.takeBackup(f.node(2, 1))
 			f.restore(f.regions[1], atOldAddress)
@@ -492,6 +517,14 @@ func TestEmergencyCases(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) { simulate(t, c.replicas, c.play) })
 	}
+}
+
+// handOverAfterBackup makes r2 the authority region, and leaves it with a backup from before that.
+func (f *simFederation) handOverAfterBackup() {
+	f.ledger.keepsBackups = true
+	f.takeBackup(f.node(2, 1))
+	must.OK(f.t, f.handOver(f.node(1, 1), f.regions[1]))
+	f.awaitAgreement()
 }
 
 // taintAfterRemoval cuts r1 off, where r3 is removed. On the other side, a region takes over, and taints the CA of r3.

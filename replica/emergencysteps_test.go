@@ -54,6 +54,9 @@ type emergencyAction struct {
 // emergency commands. Each seed leaves out a third of the kinds of faults and emergencies, so that the others meet more often.
 func drawPlan(seed uint64) (plan emergencyPlan) {
 	random := rand.New(rand.NewPCG(seed, 0))
+	if seed%4 == 3 {
+		return drawDisaster(random)
+	}
 	plan.Regions = slices.Repeat([]simLayout{{1, 1}}, choose(random.Int(), 2, 2, 3, 3, 3, 3, 3, 5))
 	large := simLayout{Replicas: 3, Clusters: 1 + random.IntN(3)}
 	hasLarge := random.IntN(2) == 0
@@ -117,6 +120,36 @@ func drawPlan(seed uint64) (plan emergencyPlan) {
 	return plan
 }
 
+// drawDisaster returns a backup of every region, one or two changes that the backups lack, and then a permanent loss, a restore, or both.
+func drawDisaster(random *rand.Rand) (plan emergencyPlan) {
+	plan.Regions = slices.Repeat([]simLayout{{1, 1}}, choose(random.Int(), 1, 2, 2, 2, 3, 3))
+	add := func(millis int, actions ...string) {
+		plan.Steps = append(plan.Steps, emergencyStep{choose(random.Int(), actions...), random.IntN(60), random.IntN(60), random.IntN(60), millis})
+	}
+	changes := []string{"handover", "handover", "force takeover", "rotate CA", "rotate CA", "rotate gossip key", "join", "retire region"}
+	losses := []string{"lose region"}
+	if random.IntN(3) == 0 {
+		plan.Regions[random.IntN(len(plan.Regions))].Replicas = 3
+		changes = append(changes, "revoke", "revoke")
+		losses = append(losses, "lose replica", "lose quorum")
+	}
+	add(1500, "apply")
+	add(0, "keep backups")
+	add(0, "save all")
+	if random.IntN(2) == 0 {
+		add(35_000, changes...)
+	}
+	add(choose(random.Int(), 0, 35_000, 35_000), changes...) // a rotation takes half a minute
+	disaster := choose(random.Int(), "loss", "restore", "both", "both")
+	if disaster != "restore" {
+		add(5000, losses...)
+	}
+	if disaster != "loss" {
+		add(0, "restore", "restore authority")
+	}
+	return plan
+}
+
 // choose returns one of the values. Repeating a value makes it more likely.
 func choose[T any](choice int, from ...T) T { return from[choice%len(from)] }
 
@@ -151,6 +184,10 @@ func (e emergency) inSharedRegion() *simNode {
 	return e.preferring(func(n *simNode) bool { return len(n.home.clusters) > 1 })
 }
 
+func (e emergency) inLargeRegion() *simNode {
+	return e.preferring(func(n *simNode) bool { return len(n.home.nodes) > 1 })
+}
+
 func (e emergency) loss() packetLoss {
 	return choose(e.Choice, allPackets, allPackets, allPackets, onlyTCP, onlyUDP, largePackets)
 }
@@ -170,6 +207,17 @@ func emergencyActions() []emergencyAction {
 		{"add grid", scripted, 0, func(e emergency) { e.addGrid(e.n, choose(e.Choice, 200, 300, 400, 400, 1000)) }},
 		{"lose zone", scripted, 0, func(e emergency) { e.loseZone(choose(e.Choice, "a", "b", "c"), e.Other) }},
 		{"hide grid", scripted, 0, func(e emergency) { e.hideGrid(e.Choice%2 == 0) }},
+		{"keep backups", scripted, 0, func(e emergency) { e.ledger.keepsBackups = true }},
+		{"force takeover", scripted, 0, func(e emergency) { _ = e.takeOverWith(e.n, true) }},
+		{"lose region", scripted, 0, func(e emergency) { e.loseRegion(e.n.home) }},
+		{"lose replica", scripted, 0, func(e emergency) { e.loseReplicas(e.inLargeRegion().home, 1) }},
+		{"lose quorum", scripted, 0, func(e emergency) { e.loseReplicas(e.inLargeRegion().home, 2) }},
+		{"restore authority", scripted, 0, func(e emergency) { e.restore(e.atAuthority().home, e.Choice%2 == 0) }},
+		{"retire region", scripted, 0, func(e emergency) {
+			e.loseRegion(e.n.home)
+			e.wait(5 * time.Second)
+			e.awaitAgreement()
+		}},
 		{"save all", scripted, 0, func(e emergency) {
 			for _, region := range e.regions {
 				e.takeBackup(region.nodes[0])

@@ -27,6 +27,7 @@ import (
 // commands, and siminvariants_test.go checks at the end that none was silently lost.
 type simLedger struct {
 	commands    int
+	cures       int // how many problems were treated as check prescribes
 	services    []addedService
 	writes      []objectWrite
 	removals    []regionRemoval
@@ -39,6 +40,8 @@ type simLedger struct {
 	rewound []netip.Addr
 	// copyPutBack is set once a region has gone back to an older data directory.
 	copyPutBack bool
+	// keepsBackups makes a restore use a backup from before a change of the keys or of the authority region.
+	keepsBackups bool
 	// moved is set once a restore has been drawn.
 	moved bool
 	// keysChanged is set once a command has changed who trusts whom.
@@ -100,7 +103,7 @@ func (f *simFederation) command(n *simNode, what string, call func(context.Conte
 	f.ledger.commands++
 	err := call(ctx, n.operatorServer())
 	if err != nil {
-		f.logf("command at %s: %s FAILED: %.150v", n, what, err)
+		f.logf("command at %s: %s FAILED: %.300v", n, what, err)
 	} else {
 		f.logf("command at %s: %s", n, what)
 	}
@@ -243,7 +246,7 @@ func (f *simFederation) handOver(n *simNode, to *simRegion) error {
 		return err
 	}
 	f.reach(handedOver)
-	to.backup, to.diskCopy = nil, nil // they lack the root
+	f.discardCopies(to) // they lack the root
 	f.ledger.successors = append(f.ledger.successors, to)
 	f.ledger.handover = nil
 	if err == nil && !f.ledger.tookOver {
@@ -252,13 +255,15 @@ func (f *simFederation) handOver(n *simNode, to *simRegion) error {
 	return err
 }
 
-func (f *simFederation) takeOver(n *simNode) error {
+func (f *simFederation) takeOver(n *simNode) error { return f.takeOverWith(n, false) }
+
+func (f *simFederation) takeOverWith(n *simNode, force bool) error {
 	f.ledger.keysChanged = true
 	f.ledger.tookOver = true
 	f.ledger.handover = nil
-	n.home.backup, n.home.diskCopy = nil, nil
-	_, err := f.command(n, "ca takeover", func(ctx context.Context, s *operator.Server) error {
-		request := &pb.ChangeCARequest{Action: "takeover", DryRun: true}
+	f.discardCopies(n.home)
+	_, err := f.command(n, fmt.Sprint("ca takeover --force=", force), func(ctx context.Context, s *operator.Server) error {
+		request := &pb.ChangeCARequest{Action: "takeover", DryRun: true, Force: force}
 		plan, err := s.ChangeCA(ctx, request)
 		if err != nil {
 			return err
@@ -269,19 +274,6 @@ func (f *simFederation) takeOver(n *simNode) error {
 		return err
 	})
 	return err
-}
-
-// finishHandover does what check advises if the former authority region was lost before its successor had the root.
-func (f *simFederation) finishHandover() {
-	for _, successor := range f.ledger.successors {
-		n := successor.leader()
-		if n == nil || n.certs.Plan().Handover == nil || n.rotator.Fault() == nil {
-			continue
-		}
-		if slices.ContainsFunc(f.regions, func(r *simRegion) bool { return r.name == n.certs.Plan().Handover.From && r.rewinds > 0 }) {
-			_ = f.takeOver(n)
-		}
-	}
 }
 
 // takeOverOnBothSides separates three regions from each other, and activates the same spare root in two of them.
@@ -296,9 +288,13 @@ func (f *simFederation) takeOverOnBothSides(earlier, later *simNode) {
 }
 
 func (f *simFederation) deleteRegion(n *simNode, region *simRegion) error {
+	return f.deleteRegionWith(n, region, true)
+}
+
+func (f *simFederation) deleteRegionWith(n *simNode, region *simRegion, force bool) error {
 	f.ledger.keysChanged = true
-	acked, err := f.command(n, "region delete --force "+region.name, func(ctx context.Context, s *operator.Server) error {
-		_, err := s.RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: region.name, Force: true})
+	acked, err := f.command(n, fmt.Sprint("region delete ", region.name, " --force=", force), func(ctx context.Context, s *operator.Server) error {
+		_, err := s.RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: region.name, Force: force})
 		return err
 	})
 	if err == nil {
@@ -326,7 +322,8 @@ func (f *simFederation) revoke(n *simNode) error {
 	}
 	stolen := n.home.running()[i]
 	f.ledger.keysChanged = true
-	n.home.backup, n.home.diskCopy = nil, nil
+	n.home.hasTaintedBackup = f.ledger.keepsBackups
+	f.discardCopies(n.home)
 	f.discardCopiesOfAuthority(n)
 	err := f.leaveCompromised(n, stolen)
 	if err != nil {
@@ -348,17 +345,14 @@ func (f *simFederation) leaveCompromised(n, stolen *simNode) error {
 	return err
 }
 
-// finishRevocations does what check advises after a revocation that failed halfway. It switches off a machine whose removal has
-// taken effect without an answer.
+// finishRevocations switches off a compromised machine whose removal has taken effect without an answer.
 func (f *simFederation) finishRevocations() {
 	for _, stolen := range f.ledger.suspects {
 		leader := stolen.home.leader()
 		if stolen.Replica == nil || leader == nil || leader == stolen {
 			continue
 		}
-		if (simReports{leader.home: f.problems(leader)}).has(leader.home, "replica-revoked", stolen.place.Name) {
-			_ = f.leaveCompromised(leader, stolen)
-		} else if !slices.ContainsFunc(leader.members.Siblings(), func(r catalog.Replica) bool { return r.Name == stolen.place.Name }) {
+		if !slices.ContainsFunc(leader.members.Siblings(), func(r catalog.Replica) bool { return r.Name == stolen.place.Name }) {
 			f.discard(stolen)
 		}
 	}
@@ -383,7 +377,7 @@ func (f *simFederation) deleteEmptyRegions() {
 		return
 	}
 	for _, region := range f.regions {
-		if record := authority.region.Record(region.name); len(region.nodes) == 0 && record != nil && !record.Removed {
+		if record := authority.region.Record(region.name); len(region.nodes) == 0 && !region.lost && record != nil && !record.Removed {
 			_ = f.deleteRegion(authority, region)
 		}
 	}
@@ -449,8 +443,15 @@ func (f *simFederation) canBeRestored(n *simNode) bool {
 
 // discardCopiesOfAuthority forgets the authority region's backup and disk copy, which a new root makes obsolete.
 func (f *simFederation) discardCopiesOfAuthority(n *simNode) {
-	authority := f.authorityReceipt(n, receipt{region: n.home}).region
-	authority.backup, authority.diskCopy = nil, nil
+	f.discardCopies(f.authorityReceipt(n, receipt{region: n.home}).region)
+}
+
+// discardCopies forgets a region's disk copy, and its backup unless the plan is about old backups.
+func (f *simFederation) discardCopies(region *simRegion) {
+	region.diskCopy = nil
+	if !f.ledger.keepsBackups {
+		region.backup = nil
+	}
 }
 
 func (f *simFederation) takeBackup(n *simNode) {
@@ -495,6 +496,7 @@ func (f *simFederation) restore(region *simRegion, newAddress bool) {
 	defer archive.Close()
 	must.Get(Restore(RestoreOptions{Place: n.place, Archive: archive, Key: f.recoveryKey.Secret()}))
 	region.nodes = []*simNode{n}
+	region.lostQuorum = false
 	f.noteRewind(region)
 	f.start(n)
 }
@@ -508,9 +510,10 @@ func (f *simFederation) recoverRegion(n *simNode) {
 		return
 	}
 	f.logf("command at %s: region recover", n)
-	if len(n.home.nodes) > 1 {
+	if len(n.home.nodes) > 1 || n.home.lostQuorum {
 		f.noteRewind(n.home) // the machine may have been behind the others
 	}
+	n.home.lostQuorum = false
 	for _, lost := range n.home.nodes {
 		if lost != n {
 			f.discard(lost)

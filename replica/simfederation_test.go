@@ -40,6 +40,7 @@ type simFederation struct {
 	t           *testing.T
 	dir         string
 	began       time.Time
+	healed      time.Time // when the faults have ended
 	network     *virtualnet.Network
 	recoveryKey *identity.SealKey
 	regions     []*simRegion
@@ -69,6 +70,10 @@ type simRegion struct {
 	diskCopy *simCopy
 	// rewinds counts how often the region's data was replaced with older data.
 	rewinds int
+	// lost is set once all its machines are destroyed, and lostQuorum while most of them are.
+	lost, lostQuorum bool
+	// hasTaintedBackup is set if the CA in its backup was tainted, so that the other regions reject a region from it.
+	hasTaintedBackup bool
 }
 
 type simCluster struct {

@@ -64,19 +64,20 @@ func (f *simFederation) requireNoOlderHealth(n *simNode) {
 // awaitAgreement waits until all invariants hold.
 func (f *simFederation) awaitAgreement() {
 	// A change that a wrong clock has dated in the future takes effect only then, so allow for the largest clock error.
-	healed := time.Now()
+	f.healed = time.Now()
 	agreeWithin := 90*time.Second + f.maxClockError
+	const maxCures, timeForCure = 8, 30 * time.Second
 	var err error
-	for time.Since(healed) < agreeWithin {
+	for time.Since(f.healed) < agreeWithin+time.Duration(min(f.ledger.cures, maxCures))*timeForCure {
 		f.wait(2 * time.Second)
 		f.finishRevocations()
 		f.deleteEmptyRegions()
 		f.deleteEmptyClusters()
 		f.finishRollouts()
-		if time.Since(healed) > 30*time.Second {
-			f.finishHandover()
+		if err = f.followAdvice(); err != nil {
+			continue
 		}
-		if time.Since(healed) > time.Minute {
+		if time.Since(f.healed) > time.Minute {
 			f.deleteUnregisteredRegions()
 			f.deleteEstrangedRegions()
 		}
@@ -88,11 +89,11 @@ func (f *simFederation) awaitAgreement() {
 			return
 		}
 	}
-	f.t.Errorf("%s after the last fault: %v", agreeWithin, err)
+	f.t.Errorf("%s after the last fault: %v", time.Since(f.healed), err)
 	for _, n := range f.running() {
 		for _, p := range f.problems(n) {
 			if p.GetSeverity() != "info" {
-				f.t.Logf("check at %s: %s %s %s: %.300s", n, p.GetSeverity(), p.GetCode(), p.GetSubject(), p.GetFound())
+				f.t.Logf("check at %s: %s %s %s: %.300s; %s", n, p.GetSeverity(), p.GetCode(), p.GetSubject(), p.GetFound(), p.GetAction())
 			}
 		}
 	}
