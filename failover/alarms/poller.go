@@ -190,6 +190,11 @@ func (d *Poller) fetch(ctx context.Context, a catalog.Alarm) (float64, error) {
 		return 0, err
 	}
 	auth := &authenticator{plain: d.transport, servers: servers}
+	if a.Query == "" { // only a new connection follows the DNS provider, as a new user does
+		auth.plain = d.transport.Clone()
+		auth.plain.DisableKeepAlives = true
+		auth.plain.TLSNextProto = nil // the clone would share the pool of HTTP/2 connections
+	}
 	answer, err := (&http.Client{Transport: auth, CheckRedirect: limitRedirects}).Do(req)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		failed.URL, _, _ = strings.Cut(failed.URL, "?") // the error is logged and stored

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -134,3 +135,29 @@ func TestAnAlarmFailsADrillAfterThreeFailuresInARow(t *testing.T) {
 
 // patience is for what takes milliseconds, on a machine that may stand still meanwhile.
 const patience = time.Minute
+
+// A DNS provider moves users to another ingress while the first one keeps answering. Only a new connection resolves the name again.
+func TestURLAlarmOpensAConnectionForEachPoll(t *testing.T) {
+	var connections atomic.Int32
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/" {
+			http.Redirect(w, r, "/shop", http.StatusFound)
+		}
+	}))
+	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			connections.Add(1)
+		}
+	}
+	s.Start()
+	defer s.Close()
+	d := patientAlarms(t)
+	for range 3 {
+		if err := d.ask(t.Context(), catalog.Alarm{Name: "shop", URL: s.URL}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := connections.Load(); got != 6 {
+		t.Errorf("three polls with a redirect each used %d connections, want 6", got)
+	}
+}
