@@ -17,8 +17,11 @@ const (
 	shortHold    = "short-hold"    // the DNS provider needs longer than the hold
 )
 
-// StandbyFails is the code of the finding that a test request fails where the traffic would go.
-const StandbyFails = "standby-fails"
+// The codes of the findings about the place to which the traffic would go.
+const (
+	StandbyFails    = "standby-fails"    // a test request fails there
+	OutsideStranded = "outside-stranded" // the DNS provider does not reach its ingress
+)
 
 // keptNames warns of the calls that the drill cannot move, although a real loss would.
 func (ev *evaluator) keptNames() (out []Finding) {

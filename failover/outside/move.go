@@ -1,6 +1,7 @@
 package outside
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -50,4 +51,29 @@ func Forecast(s *catalog.Service, during *catalog.Conditions, scope catalog.Scop
 			"see federator check"}
 	}
 	return &Obstacle{fmt.Sprintf("no provider has polled %s in the last %s", scope.Region, brief.Span(pollWindow)), route}
+}
+
+// Stranded returns an obstacle if a service's provider would be told to leave the scope's region, and has not been seen to poll a
+// region that takes over. A poll passes the load balancer and the ingress, as the users do. polls has those of each of [Regions].
+func Stranded(s *catalog.Service, during *catalog.Conditions, scope catalog.Scope, polls map[string]Polls, now time.Time) *Obstacle {
+	own := polls[scope.Region]
+	if isUnwatched := own.Complete && now.Sub(own.Last[s.Name]) > pollWindow; isUnwatched || !Decide(s, during, scope.Region).Leave {
+		return nil
+	}
+	settings := SettingsOf(during, s.Name)
+	var others []string
+	for _, region := range Regions(during, settings) {
+		if !standingOf(s, during, region).keepsTraffic {
+			continue
+		}
+		if now.Sub(polls[region].Last[s.Name]) <= ProviderDelay(settings) {
+			return nil
+		}
+		others = append(others, region)
+	}
+	return &Obstacle{
+		Why: fmt.Sprintf("its provider would leave %s, but has not been seen to poll %s in the last %s, so the ingress there may be down",
+			scope.Region, cmp.Or(brief.List(others, 5), "a region that can serve"), brief.Span(ProviderDelay(settings))),
+		Do: "repair that ingress or the provider's check, as in docs/outside.md, or correct outsideTraffic.providerDelay",
+	}
 }

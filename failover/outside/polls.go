@@ -3,6 +3,7 @@ package outside
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -68,6 +69,21 @@ func (x *Service) PollsOf(ctx context.Context, region string) Polls {
 	for _, reply := range exchange.Ask(ctx, x.Exchange, others, askTimeout, ask) {
 		polls.Complete = polls.Complete && reply.Err == nil
 		polls.add(reply.Answer, asked)
+	}
+	return polls
+}
+
+// PollsOfAll calls pollsOf for all regions at once.
+func PollsOfAll(ctx context.Context, regions []string, pollsOf func(context.Context, string) Polls) map[string]Polls {
+	answers := make([]Polls, len(regions))
+	var asking sync.WaitGroup
+	for i, region := range regions {
+		asking.Go(func() { answers[i] = pollsOf(ctx, region) })
+	}
+	asking.Wait()
+	polls := map[string]Polls{}
+	for i, region := range regions {
+		polls[region] = answers[i]
 	}
 	return polls
 }

@@ -47,7 +47,8 @@ func (a *adoption) startProvider() *outsideUsers {
 	config := strings.NewReplacer(
 		"192.0.2.1", balancer(a.west), "198.51.100.1", balancer(a.central),
 		"interval => 10", "interval => 3", "timeout => 3", "timeout => 2", "_thresh => 3", "_thresh => 2",
-	).Replace(a.sample("outside.md", "http_status"))
+		"-m 2", "--noproxy '*' -m 1.5", "https:", "http:", "/healthz", "/",
+	).Replace(a.sample("outside.md", "extmon"))
 	for address := range u.ingresses {
 		if !strings.Contains(config, address) {
 			a.Fatalf("the sample for gdnsd has other addresses than expected:\n%s", config)

@@ -3,6 +3,8 @@
 package servers
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -21,7 +23,7 @@ import (
 	"github.com/federator/federator/test/support/must"
 )
 
-// The ports of a site's nginx. The guarded one has the manual's rule, and the bare one only forwards, as an Ingress does.
+// The ports of a site's nginx. The guarded one has the manual's rule. The bare one requires TLS and only forwards, as an Ingress does.
 const guardedPort, barePort = "8081", "8082"
 
 // site is one region with a team's own ingress.
@@ -29,7 +31,8 @@ type site struct {
 	replicas []*fleet.Replica
 	endpoint *fleet.Endpoint
 	ingress  string
-	stop     func() // ends the ingress
+	// start and stop control the ingress.
+	start, stop func()
 }
 
 // provider is gdnsd, with a name for each safe form of the check in docs/outside.md.
@@ -89,6 +92,20 @@ func TestGdnsdFollowsThroughNginx(t *testing.T) {
 		t.Errorf("a drill with a provider:\n%s", report)
 	}
 
+	start := []string{"drill", "start", "--evacuate", "west", "--ramp", "0s", "--hold", "5m", "--return", "0s", "--id"}
+	const stranded = "has not been seen to poll east"
+	admin.CLI(append(start, "ingress-dies")...).OK(t)
+	p.sendsUsersTo("a drill", east)
+	east.stop()
+	says(stranded, "drill", "report", "ingress-dies")
+	p.sendsUsersTo("the drill's abort", west)
+	says("outside-stranded", "drill", "plan", "--evacuate", "west")
+	admin.CLI(append(start, "ingress-is-dead")...).OK(t)
+	p.keepsSendingUsersTo("a drill is started although the other ingress is down", west)
+	says(stranded, "drill", "report", "ingress-is-dead")
+	east.start()
+	p.sendsUsersTo("the return of the ingress", west, east)
+
 	west.endpoint.Fail()
 	p.sendsUsersTo("the failure of the service", east)
 	p.answers(west, "leave", 200)
@@ -115,14 +132,20 @@ func TestGdnsdFollowsThroughNginx(t *testing.T) {
 	p.answers(west, "leave", 502)
 
 	west.endpoint.Kill()
+	p.sendsUsersTo("the loss of all but the ingress", east)
 	west.stop()
-	p.sendsUsersTo("the loss of the region", east)
+	p.keepsSendingUsersTo("the whole region is lost", east)
 }
 
 func newProvider(t *testing.T) *provider {
 	p := &provider{machine: newMachine(t)}
 	p.fleet.Join(p.agent, "west", "west-1")
 	p.fleet.Join(p.agent, "east", "east-0")
+	certificate := p.unprivileged("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=shop.example",
+		"-addext", "subjectAltName=DNS:shop.example", "-keyout", p.home+"/key.pem", "-out", p.home+"/cert.pem")
+	if output, err := certificate.CombinedOutput(); err != nil {
+		t.Fatalf("openssl: %v: %s", err, output)
+	}
 	p.west, p.east = p.newSite("west"), p.newSite("east")
 	for region, s := range map[string]*site{"west": p.west, "east": p.east} {
 		p.fleet.AnswersAll(patience, p.fleet.Replicas(""), "shop/web", region, s.endpoint)
@@ -154,12 +177,16 @@ func (p *provider) newSite(region string) *site {
 		r.Ready()
 		config += "server " + host + ":7481;"
 	}
-	config += fmt.Sprintf("} server { listen %s:%s; %s }", s.ingress, guardedPort, p.manual("nginx", "proxy_pass"))
-	config += fmt.Sprintf("server { listen %s:%s; location /federator/ { proxy_pass http://federator; proxy_read_timeout 500ms; } } }",
-		s.ingress, barePort)
+	application := fmt.Sprintf("location / { proxy_pass http://%s:%d; }", s.endpoint.Address, fleet.EndpointPort)
+	config += fmt.Sprintf("} server { listen %s:%s; %s %s }", s.ingress, guardedPort, application, p.manual("nginx", "proxy_pass"))
+	config += fmt.Sprintf("server { listen %s:%s ssl; ssl_certificate cert.pem; ssl_certificate_key key.pem; %s", s.ingress, barePort, application)
+	config += "location /federator/ { proxy_pass http://federator; proxy_read_timeout 2s; } } }"
 	p.write(region+".conf", config)
-	nginx := p.start("nginx-"+region, p.unprivileged("nginx", "-p", p.home, "-c", region+".conf", "-e", "stderr"))
-	s.stop = func() { nginx.End(syscall.SIGTERM, 10*time.Second) }
+	s.start = func() {
+		nginx := p.start("nginx-"+region, p.unprivileged("nginx", "-p", p.home, "-c", region+".conf", "-e", "stderr"))
+		s.stop = func() { nginx.End(syscall.SIGTERM, 10*time.Second) }
+	}
+	s.start()
 	return s
 }
 
@@ -172,20 +199,21 @@ func (p *provider) manual(language, keyword string) string {
 	return sample[1]
 }
 
-// startGdnsd serves bare.shop.example with the manual's check, and guarded.shop.example with one that requires the status 200.
+// startGdnsd serves bare.shop.example with the manual's two checks, and guarded.shop.example with one that requires the status 200.
 func (p *provider) startGdnsd() {
 	sample := strings.NewReplacer(
-		"192.0.2.1", p.west.ingress, "198.51.100.1", p.east.ingress, "port => 80", "port => "+barePort,
+		"192.0.2.1", p.west.ingress, "198.51.100.1", p.east.ingress,
+		"%%ITEM%%:", "%%ITEM%%:"+barePort, "-m 2", "-m 1.5 --noproxy '*' --cacert "+p.home+"/cert.pem",
 		"interval => 10", "interval => 3", "timeout => 3", "timeout => 2", "_thresh => 3", "_thresh => 2",
-	).Replace(p.manual("text", "http_status"))
-	check := regexp.MustCompile(`(?s)  federator => \{.*?\}\n`).FindString(sample)
+	).Replace(p.manual("text", "extmon"))
 	name := regexp.MustCompile(`    web => .*\n`).FindString(sample)
-	if check == "" || name == "" || !strings.Contains(name, p.west.ingress) || !strings.Contains(name, p.east.ingress) {
+	if !strings.Contains(name, p.west.ingress) || !strings.Contains(name, p.east.ingress) {
 		p.Fatalf("the sample for gdnsd has changed:\n%s", sample)
 	}
-	strict := strings.NewReplacer("federator =>", "strict =>", barePort, guardedPort, ", 404, 502, 503, 504", "").Replace(check)
-	guarded := strings.NewReplacer("web =>", "guarded =>", "=> federator", "=> strict").Replace(name)
-	sample = strings.NewReplacer(check, check+strict, name, name+guarded).Replace(sample)
+	single := "single => { plugin => http_status, port => " + guardedPort + ", url_path => /federator/serve/shop/web, " +
+		"interval => 3, timeout => 2, down_thresh => 2, up_thresh => 2, ok_thresh => 2 }\n"
+	guarded := strings.NewReplacer("web =>", "guarded =>", "[application, federator]", "single").Replace(name)
+	sample = strings.NewReplacer("application => {", single+"application => {", name, name+guarded).Replace(sample)
 
 	p.server = p.address + ":8053"
 	zones := filepath.Join(p.home, "zones")
@@ -233,9 +261,11 @@ func (p *provider) keepsSendingUsersTo(while string, sites ...*site) {
 // answers waits until a form of the URL has a status at the bare port.
 func (p *provider) answers(s *site, form string, status int) {
 	p.Helper()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+	trust := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "shop.example"}
+	trust.RootCAs.AppendCertsFromPEM([]byte(p.read(p.home + "/cert.pem")))
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trust}, Timeout: patience}
 	await.Until(p, patience, fmt.Sprintf("the status %d", status), func() error {
-		response, err := client.Get("http://" + s.ingress + ":" + barePort + "/federator/" + form + "/shop/web")
+		response, err := client.Get("https://" + s.ingress + ":" + barePort + "/federator/" + form + "/shop/web")
 		if err != nil {
 			return err
 		}
