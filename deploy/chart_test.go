@@ -163,6 +163,7 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 		delete(want, "Namespace/"+v.Namespace)
 		maps.Copy(want, crds)
 		got := chartObjects(t, v.Namespace, values)
+		maps.DeleteFunc(got, func(id string, _ object) bool { return strings.HasSuffix(id, "/federator-names-release") }) // a hook
 		for _, o := range got {
 			removeHelmMetadata(t, o)
 		}

@@ -17,6 +17,9 @@ var objectExample = regexp.MustCompile("(?s)\n(?:```yaml|[^\n]*<<END[^\n]*)\n(.*
 
 var ownKind = regexp.MustCompile(`(?m)^apiVersion: (federator\.dev|gateway\.networking\.k8s\.io)/|^kind: (Policy|ExportRule)$`)
 
+// leadingSecret is one that kubectl applies together with an object.
+var leadingSecret = regexp.MustCompile(`(?s)^apiVersion: v1\nkind: Secret\n.*?\n---\n`)
+
 func TestApplyAcceptsEveryExampleOfAnObject(t *testing.T) {
 	found := 0
 	for _, path := range pages(t) {
@@ -34,7 +37,7 @@ func TestApplyAcceptsEveryExampleOfAnObject(t *testing.T) {
 			default:
 				found++
 				loader := kinds.Loader{Kinds: builtin.Kinds()}
-				loader.Load(path, []byte(m[1]), keysOfAConsumer)
+				loader.Load(path, []byte(leadingSecret.ReplaceAllString(m[1], "")), keysOfAConsumer)
 				if len(loader.Errors) > 0 || len(loader.Objects) == 0 {
 					t.Errorf("%s: %v\n%s", path, loader.Errors, m[1])
 				}

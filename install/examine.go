@@ -147,6 +147,7 @@ func Examine(f *Facts) []*pb.Problem {
 		return l.problems
 	}
 	f.examineMCSDefinitions(l)
+	l.examine(f, f.heldNames)
 	switch {
 	case f.Installed: // examined below
 	case f.Elsewhere != "":

@@ -110,7 +110,8 @@ type Facts struct {
 	gateway           gatewayFacts
 	ingress           provisioner.Snapshot
 	// features are the snapshots of features, such as sidecars, that the check command examines.
-	features []installed.Snapshot
+	features  []installed.Snapshot
+	heldNames installed.Snapshot // read only if no replica is ready
 	// injected, dependents and keptNames are the workloads and names that need the replicas. Look reads them only before a removal.
 	injected, dependents, keptNames installed.Snapshot
 	// foundingExpired is true if the installation asks for a new trust domain, but only until a time that has passed.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/installed"
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 )
@@ -196,6 +197,8 @@ func stopGateways(ctx context.Context, c *laptop.Cluster, progress func(string))
 	if Installed(ctx, c).GatewayReplicas == 0 {
 		return
 	}
+	names, _ := keptname.List(ctx, c.Core, "")
+	_ = keptname.RemoveKeys(ctx, c.Core, names) // a held name leads through the gateways; a later step repeats this, and reports errors
 	progress("stopping the gateways of " + c.Context)
 	_, err := c.Core.AppsV1().Deployments(c.Namespace).Patch(ctx, gatewayName, types.MergePatchType,
 		[]byte(`{"spec":{"replicas":0}}`), metav1.PatchOptions{FieldManager: fieldManager})

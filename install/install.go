@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/restmapper"
 
 	"github.com/federator/federator/kube/installed"
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/replica/v1alpha1"
@@ -37,6 +38,9 @@ const fieldManager = "federator"
 //   - The StatefulSet fields in forcedFields, such as [Scale], are overwritten, because the user passed them explicitly.
 //   - A Deployment's replica count is overwritten, and so are the webhook selectors that AKS has edited.
 func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, progress func(string), forcedFields ...string) error {
+	if err := keptname.CheckUpgrade(ctx, c.Core); errors.Is(err, keptname.ErrBorrowsPods) { // the replicas check again
+		return fmt.Errorf("context %s: %w", c.Context, err)
+	}
 	kinds, err := Objects(crds)
 	if err != nil {
 		return err

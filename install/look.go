@@ -66,6 +66,9 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	f.Elsewhere = elsewhere(ctx, c)
 	f.lookAtReplicas(ctx, c)
 	f.dropUnusedNetworks()
+	if f.Ready == 0 && slices.Contains(purposes, ToAsk) {
+		f.heldNames = keeping.LookAtHeld(ctx, c)
+	}
 	if f.Installed && slices.Contains(purposes, ToAsk) { // the facts that the check command examines
 		f.unusedBalancers = f.balancers().lookAtUnused(ctx, c)
 		if f.gateway.hasUnusedBalancer(ctx, c, f.NoGateway) {

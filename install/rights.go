@@ -124,6 +124,7 @@ func needs(p Purpose, namespace string) []Right {
 		return slices.Concat(ask, namespaced("apps", "statefulsets", "patch"), clusterWide("", "namespaces", "delete"), []Right{onSystemConfigMaps("get")},
 			clusterWide(rbac, "clusterroles", "delete"), clusterWide(rbac, "clusterrolebindings", "delete"),
 			clusterWide("multicluster.x-k8s.io", "serviceimports", "list", "delete"), clusterWide("discovery.k8s.io", "endpointslices", "list", "delete"),
+			clusterWide("", "services", "list", "patch", "delete"),
 			clusterWide("multicluster.x-k8s.io", "serviceexports", "list"), rightToPatchStatus("multicluster.x-k8s.io", "serviceexports"),
 			clusterWide("federator.dev", "resolutionpolicies", "list"), rightToPatchStatus("federator.dev", "resolutionpolicies"))
 	}

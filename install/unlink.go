@@ -83,6 +83,8 @@ func (u *Unlink) look(ctx context.Context, forPlan bool) (*unlinkState, error) {
 		}
 		if u.Uninstall && c.Unreachable == "" {
 			state.remainingObjects = installedObjects(ctx, u.Cluster, &c)
+		} else if c.Unreachable == "" && c.Installed && c.Replicas == 0 {
+			state.remainingNames = keeping.Remaining(ctx, u.Cluster)
 		}
 	}
 	if state.region == "" && u.ClusterName != "" {
@@ -210,6 +212,8 @@ func (u *Unlink) do(ctx context.Context, step unlinkStep, state *unlinkState) er
 			_, err := evacuationpb.NewEvacuationsClient(agent).Stop(ctx, request)
 			return err
 		})
+	case unlinkGiveBack:
+		return keeping.GiveBack(ctx, u.Cluster)
 	case unlinkUninstall:
 		return u.uninstall(ctx)
 	}
@@ -281,7 +285,7 @@ func (u *Unlink) uninstall(ctx context.Context) error {
 			return fmt.Errorf("ServiceImport %s/%s in %s: %w", o.Namespace, o.Name, c.Context, err)
 		}
 	}
-	if err := keeping.DeleteSlices(ctx, c); err != nil {
+	if err := keeping.GiveBack(ctx, c); err != nil {
 		return err
 	}
 	statuses, err := writtenStatuses(ctx, c)

@@ -37,6 +37,8 @@ const (
 	unlinkStop
 	unlinkRemove
 	unlinkEndEvacuation
+	// unlinkGiveBack returns the kept names that the replicas have left behind.
+	unlinkGiveBack
 	unlinkUninstall
 	// The following steps remove a cluster from a region that stays.
 	unlinkDrainCluster
@@ -68,6 +70,7 @@ type unlinkState struct {
 	servedOnlyHere    []string // the services that have healthy endpoints only in what leaves
 	heldOnlyHere      []string // the policies and routes that only the cluster has
 	remainingObjects  []string // descriptions of the installed objects that still exist
+	remainingNames    []string // what federator has added to kept names, once the replicas are stopped
 	now               time.Time
 }
 
@@ -167,6 +170,8 @@ func (l *unlinkState) next() (unlinkStep, string) {
 		return unlinkStop, "its pods still run"
 	case l.keepsRegion() && len(leaving.Pods) > 0: // a running replica would create the imports again
 		return unlinkWait, "the pods of " + leaving.Context + " to terminate"
+	case len(l.remainingNames) > 0:
+		return unlinkGiveBack, l.remainingNames[0] + " are still there"
 	case l.uninstall && len(l.remainingObjects) > 0:
 		return unlinkUninstall, strings.Join(l.remainingObjects, ", ") + " are still there"
 	case l.uninstall && leaving.Ending: // its namespace is terminating

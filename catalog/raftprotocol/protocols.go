@@ -56,7 +56,7 @@ const (
 	// SafeDefaults added what the safe defaults of release 0.8 store.
 	// That includes anyAudience in edge policies.
 	SafeDefaults = 21
-	// KeptConnections added closeConnections, ignoreCallers and balancing lanes.
+	// KeptConnections added closeConnections, ignoreCallers and balancing lanes. From it on, a kept name may be held.
 	KeptConnections = 22
 
 	// Newest is the highest protocol that this build understands.

@@ -49,7 +49,7 @@ func TestClusterAndMachineFlagValidation(t *testing.T) {
 		{"region recover --context us-west", exitFailed, "127.0.0.1:1"},
 		{"region recover --context us-west --force", exitUsage, "cannot be used with --context"},
 		{"status --context us-west --address x:1", exitUsage, "three ways to reach an agent"},
-		{"status --context us-west --context EU", exitUsage, "only check accepts several"},
+		{"status --context us-west --context EU", exitUsage, "only check, export and names accept several"},
 		{"status", exitUsage, "--kubeconfig needs --context"},
 		{"status --context us-west", exitUnreachable, "127.0.0.1:1"},
 		{"check --context us-west --context EU", exitProblems, ""},

@@ -26,7 +26,7 @@ var readingCommands = []string{
 	"audit", "backup", "ca csr", "ca offline-root", "ca recipient", "ca sign", "ca status", "check", "completion", "convert istio",
 	"debug", "diff", "dns config", "drill gate list", "drill list", "drill plan", "drill report", "drill schedule list", "drill status",
 	"egress addresses", "egress bootstrap", "egress firewall", "endpoints", "explain", "export-rule check", "gateway bootstrap",
-	"get", "history", "ingress acme-key list", "ingress bootstrap", "keyring status", "manifests", "members", "mtls list",
+	"get", "history", "ingress acme-key list", "ingress bootstrap", "keyring status", "manifests", "members", "mtls list", "names",
 	"operator list", "recovery-key", "region list", "region trust list", "resolve", "rollout list", "rollout plan",
 	"rollout report", "rollout status", "services", "services check", "services convert", "status", "svid check",
 	"svid token list", "svid trust", "tap", "token list", "top", "trust-domain bundle", "trust-domain list", "validate",
@@ -84,6 +84,7 @@ var reversibleCommands = map[string]string{
 	"token create":               "token delete",
 	"token delete":               "token create",
 	"trust-domain add":           "delete",
+	"names release":              "a replica that runs",
 	"unexport":                   "export",
 }
 

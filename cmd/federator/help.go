@@ -44,7 +44,7 @@ var helpSections = []struct{ title, commands string }{
 	{"Try it out", "dev"},
 	{"Set up Kubernetes clusters", "install join dns manifests pod unlink uninstall"},
 	{"Set up replicas on machines", "init token agent gateway ingress egress leave cluster"},
-	{"Publish services and connect clients", "run register export unexport services export-rule mesh xds"},
+	{"Publish services and connect clients", "run register export unexport names services export-rule mesh xds"},
 	{"Manage routes, policies and other objects", "apply diff get history delete validate convert"},
 	{"Inspect and troubleshoot", "ui status check members endpoints resolve explain top tap audit debug"},
 	{"Manage regions, failover and rollouts", "region evacuate failback maintenance what-if drill rollout"},

@@ -39,6 +39,7 @@ type app struct {
 func newApp(env func(string) string, io cli.Stdio) *app {
 	a := &app{App: cli.New(env, io)}
 	a.Connection.ConnectInCluster = kubecontext.Connect
+	a.AmendPlan = cluster.WarnOfNetworkPolicies
 	return a
 }
 

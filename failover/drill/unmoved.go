@@ -35,9 +35,9 @@ func (ev *evaluator) keptNames() (out []Finding) {
 			Severity: Warns,
 			Subject:  "service " + s.Name.String(),
 			Count:    1,
-			Found: fmt.Sprintf("the drill cannot move the calls to %s in cluster %s; they leave only when the pods there are not ready",
-				whatif.OwnName(s.Name), brief.List(clusters, 5)),
-			Do: fmt.Sprintf("use the full form; to see how, run: federator export %s -n %s --keep-name=full --print --context CLUSTER",
+			Found: fmt.Sprintf("the drill cannot move the calls to %s in cluster %s, because %s",
+				whatif.OwnName(s.Name), brief.List(clusters, 5), whatif.WhyImmovable(s, clusters)),
+			Do: fmt.Sprintf("see the form in effect, or change it, with: federator export %s -n %s --keep-name=full --context CLUSTER",
 				s.Name.Name, s.Name.Namespace),
 		})
 	}

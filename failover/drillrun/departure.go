@@ -47,6 +47,8 @@ type departure struct {
 	loadAt time.Time
 	// reports is true if all known clients report their calls, so that the objective covers them.
 	reports bool
+	// isKept is true if the calls to a kept name could not move at some time. They explain a load that stays.
+	isKept bool
 }
 
 type lastCall struct {
@@ -134,6 +136,7 @@ func (d *departureWatch) note(view arrivals.View, world *whatif.World, scope cat
 			continue
 		}
 		found := view.Of(s, scope)
+		service.isKept = service.isKept || len(whatif.Immovable(s, scope)) > 0
 		service.unseen = found.Unseen
 		if found.Unseen == "" {
 			service.seenUntil = now
@@ -173,6 +176,8 @@ func (d *departureWatch) result(scope catalog.Scope, nameOf func(string) string,
 		}
 		switch isWatched := s.seenUntil.After(d.deadline) && d.restored.Sub(s.seenUntil) < freshWithin; {
 		case len(out.Stayed) > stayed:
+		case s.isKept:
+			doubts.Add(name, "the calls to its kept name could not all be moved")
 		case isWatched:
 			out.Left = append(out.Left, name.String())
 		case s.load != nil && s.loadAt.After(d.shifted) && s.load.RequestsPerSecond <= leftShare*s.before:

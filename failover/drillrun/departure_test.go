@@ -45,21 +45,24 @@ func TestDrillPassesOnlyIfTheRealTrafficLeft(t *testing.T) {
 		list    func(second int) *arrivalspb.ArrivalList
 		zone    string
 		reports bool
+		form    catalog.KeptName
 		verdict drill.Verdict
 		why     string
 	}{
-		"the client follows":     {list: machineWith(1, 3, 0), verdict: drill.Passed, why: "the real traffic of shop/checkout left"},
-		"it caches the address":  {list: machineWith(1, 30, 0), verdict: drill.Passed, why: "10.3.0.100 left shop/checkout in us-west only 30s after"},
-		"it keeps a connection":  {list: machineWith(1, 99, -2341), verdict: drill.Failed, why: "on a connection that is 40m0s old; us-west: to move kept"},
-		"it never resolves":      {list: machineWith(1, 99, 0), verdict: drill.Failed, why: "so it does not resolve the name again"},
-		"it stops by chance":     {list: machineWith(1, 50, 0), verdict: drill.Failed, why: "10.3.0.100 still called"},
-		"it calls rarely":        {list: machineWith(35, 99, 0), verdict: drill.Failed, why: "10.3.0.100 still called"},
-		"nothing measures":       {list: nothing, verdict: drill.Unproven, why: "it did prove: no lookup failed, in 1 region; 9 calls succeeded"},
-		"all clients report":     {list: nothing, reports: true, verdict: drill.Passed},
-		"the load leaves":        {list: queryWith(30, 1), verdict: drill.Passed, why: "the real traffic of shop/checkout left"},
-		"the load stays":         {list: queryWith(30, 20), reports: true, verdict: drill.Failed, why: "still got 20 of 100 requests a second"},
-		"the range is too long":  {list: queryWith(300, 0), verdict: drill.Unproven, why: "choose a longer hold"},
-		"it counts another zone": {list: queryWith(30, 0), zone: "a", verdict: drill.Unproven, why: "no machine reports"},
+		"the client follows":      {list: machineWith(1, 3, 0), verdict: drill.Passed, why: "the real traffic of shop/checkout left"},
+		"it caches the address":   {list: machineWith(1, 30, 0), verdict: drill.Passed, why: "10.3.0.100 left shop/checkout in us-west only 30s after"},
+		"it keeps a connection":   {list: machineWith(1, 99, -2341), verdict: drill.Failed, why: "on a connection that is 40m0s old; us-west: to move kept"},
+		"it never resolves":       {list: machineWith(1, 99, 0), verdict: drill.Failed, why: "so it does not resolve the name again"},
+		"it stops by chance":      {list: machineWith(1, 50, 0), verdict: drill.Failed, why: "10.3.0.100 still called"},
+		"it calls rarely":         {list: machineWith(35, 99, 0), verdict: drill.Failed, why: "10.3.0.100 still called"},
+		"nothing measures":        {list: nothing, verdict: drill.Unproven, why: "it did prove: no lookup failed, in 1 region; 9 calls succeeded"},
+		"all clients report":      {list: nothing, reports: true, verdict: drill.Passed},
+		"the load leaves":         {list: queryWith(30, 1), verdict: drill.Passed, why: "the real traffic of shop/checkout left"},
+		"the load stays":          {list: queryWith(30, 20), reports: true, verdict: drill.Failed, why: "still got 20 of 100 requests a second"},
+		"a tool removed the key":  {list: queryWith(30, 100), form: catalog.KeptYielded, verdict: drill.Unproven, why: "its kept name"},
+		"a held name keeps calls": {list: queryWith(30, 20), form: catalog.KeptFull, verdict: drill.Failed, why: "still got 20"},
+		"the range is too long":   {list: queryWith(300, 0), verdict: drill.Unproven, why: "choose a longer hold"},
+		"it counts another zone":  {list: queryWith(30, 0), zone: "a", verdict: drill.Unproven, why: "no machine reports"},
 		"the machine falls silent": {verdict: drill.Unproven, why: "no machine reports", list: func(second int) *arrivalspb.ArrivalList {
 			if second > 20 {
 				return nil
@@ -72,6 +75,7 @@ func TestDrillPassesOnlyIfTheRealTrafficLeft(t *testing.T) {
 			endpoints = append(endpoints, catalog.Endpoint{ID: "2", Zone: "b", Health: catalog.Healthy})
 		}
 		set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "west-1", Service: shop("checkout")}, Endpoints: endpoints}
+		set.Properties = &catalog.Properties{KeptName: test.form}
 		world := whatif.World{Services: []*catalog.Service{{Name: shop("checkout"), Backends: []catalog.Backend{{Region: "us-west", Set: set}}}}}
 		v := standing(catalog.DrillEnded)
 		v.Begun = time.Now()

@@ -21,9 +21,14 @@ const maxUnmoved = 20
 // users whom a DNS provider sends. Only the region of the scope has one.
 type unmovedWatch struct {
 	// kept has the clusters whose calls to a service's kept name have stayed at some time.
-	kept map[catalog.ServiceName][]string
+	kept map[catalog.ServiceName]keptCalls
 	// providers has the services whose provider should leave the region.
 	providers map[catalog.ServiceName]*provider
+}
+
+type keptCalls struct {
+	clusters []string
+	why      string
 }
 
 type provider struct {
@@ -33,7 +38,7 @@ type provider struct {
 }
 
 func newUnmovedWatch() *unmovedWatch {
-	return &unmovedWatch{kept: map[catalog.ServiceName][]string{}, providers: map[catalog.ServiceName]*provider{}}
+	return &unmovedWatch{kept: map[catalog.ServiceName]keptCalls{}, providers: map[catalog.ServiceName]*provider{}}
 }
 
 // watchUnmoved looks at the services and the polls once more.
@@ -55,8 +60,8 @@ func (r *Runner) watchUnmoved(ctx context.Context, w *callWatch) {
 func (u *unmovedWatch) noteServices(world *whatif.World, scope catalog.Scope) {
 	isWholeRegion := scope.Zone == "" && scope.Cluster == "" // a provider leaves nothing smaller
 	for _, s := range world.Services {
-		if clusters := whatif.Immovable(s, scope); len(clusters) > len(u.kept[s.Name]) {
-			u.kept[s.Name] = clusters
+		if clusters := whatif.Immovable(s, scope); len(clusters) > len(u.kept[s.Name].clusters) {
+			u.kept[s.Name] = keptCalls{clusters, whatif.WhyImmovable(s, clusters)}
 		}
 		runsThere := slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return b.Region == scope.Region })
 		if isWholeRegion && runsThere && u.providers[s.Name] == nil && outside.Concerns(world.Conditions, s.Name, scope) {
@@ -82,8 +87,8 @@ func (u *unmovedWatch) addTo(result *calljudge.Result, d *catalog.Drill) {
 	}
 	var kept, stayed []string
 	for _, name := range slices.SortedFunc(maps.Keys(u.kept), catalog.ServiceName.Compare) {
-		kept = append(kept, fmt.Sprintf("the calls to %s in cluster %s were not moved, because that name leaves only pods that are not ready",
-			whatif.OwnName(name), brief.List(u.kept[name], 3)))
+		kept = append(kept, fmt.Sprintf("the calls to %s in cluster %s were not moved, because %s",
+			whatif.OwnName(name), brief.List(u.kept[name].clusters, 3), u.kept[name].why))
 	}
 	for _, name := range slices.SortedFunc(maps.Keys(u.providers), catalog.ServiceName.Compare) {
 		switch p, hold := u.providers[name], time.Duration(d.Shape.Hold); {

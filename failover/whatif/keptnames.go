@@ -71,3 +71,14 @@ func keptNameNotes(services []*catalog.Service, c *catalog.Conditions) (notes []
 	}
 	return notes
 }
+
+// WhyImmovable returns why the calls to a service's kept name stay in some clusters.
+func WhyImmovable(s *catalog.Service, clusters []string) string {
+	hasYielded := func(b catalog.Backend) bool {
+		return b.Set.KeptName() == catalog.KeptYielded && slices.Contains(clusters, b.Set.Cluster)
+	}
+	if slices.ContainsFunc(s.Backends, hasYielded) {
+		return catalog.KeyRemoved
+	}
+	return "that name leaves only pods that are not ready"
+}

@@ -1,4 +1,4 @@
-// Package keeping is the command line's side of kept names: it asks for one, prints the manifests of the full form, and finds
+// Package keeping is the command line's side of kept names: it asks for one, prints its manifests, and finds
 // the names that "check" reports or that a removal would break.
 package keeping
 
@@ -6,8 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
+	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,7 +19,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/imports"
-	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -40,13 +41,8 @@ func Check(ctx context.Context, c *laptop.Cluster, namespace, name string, form 
 	if err != nil {
 		return nil
 	}
-	d := keptname.Decide(asking(form), service, nil)
-	switch {
-	case d.Form == "":
+	if d := keptname.Decide(asking(form), service, nil, nil); d.Form == "" {
 		return &Refusal{namespace + "/" + name, d.Message}
-	case form == catalog.KeptFull && d.Form != form && !d.ListsOwnPods:
-		return &Refusal{namespace + "/" + name, "the full form needs changes to the Service, which selects its pods itself; to see them, run " +
-			installed.TargetOf(c).Federator("export "+name+" -n "+namespace, "--keep-name=full --print")}
 	}
 	return nil
 }
@@ -77,7 +73,7 @@ func Set(
 			return "", "", nil
 		case want.Asked() && want.Form == "":
 			return "", "", &Refusal{namespace + "/" + name, want.Message}
-		case found != nil && found.Reason == want.Reason:
+		case found != nil && want.Asked() && strings.Contains(found.Message, want.Message): // also if the name cannot fail over yet
 			return want.Form, found.Message, nil
 		case !wait.For(ctx, pollInterval):
 			why := "no replica has reported on it; the replicas must run release 0.7.0 or later"
@@ -95,16 +91,32 @@ func Set(
 // decisionOf returns what the replicas will decide. An annotation does not change an object's generation, so only that tells
 // whether a condition is up to date.
 func decisionOf(ctx context.Context, c *laptop.Cluster, export *mcsv1beta1.ServiceExport) (keptname.Decision, error) {
-	service, err := c.Core.CoreV1().Services(export.Namespace).Get(ctx, export.Name, metav1.GetOptions{})
+	n, err := nameOf(ctx, c, export.Namespace, export.Name)
+	return keptname.Decide(export.Annotations, n.Service, n.Pods, n.Own), err
+}
+
+// nameOf reads one name. Its Service is nil after an error.
+func nameOf(ctx context.Context, c *laptop.Cluster, namespace, name string) (n keptname.Name, err error) {
+	services := c.Core.CoreV1().Services(namespace)
+	if pods, err := services.Get(ctx, keptname.PodsService(name), metav1.GetOptions{}); err == nil {
+		n.Pods = pods
+	}
+	service, err := services.Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return keptname.Decision{}, err
+		return n, err
 	}
-	d := keptname.Decide(export.Annotations, service, nil)
-	if d.Form != catalog.KeptFull { // the slices matter only for the full form
-		return d, nil
+	selector := fmt.Sprintf("%s in (%s,%s)", discoveryv1.LabelServiceName, name, keptname.PodsService(name))
+	list, err := c.Core.DiscoveryV1().EndpointSlices(namespace).List(ctx, metav1.ListOptions{LabelSelector: selector})
+	if err != nil {
+		return n, err
 	}
-	own, err := slicesOf(ctx, c, export.Namespace, export.Name)
-	return keptname.Decide(export.Annotations, service, own), err
+	var all []*discoveryv1.EndpointSlice
+	for _, s := range list.Items {
+		all = append(all, &s)
+	}
+	n.Service = service
+	n.Own, n.PodSlices, n.Written = keptname.Separate(all)
+	return n, nil
 }
 
 // CheckRemoval returns an error if the name of a Service would stop working without its kept name.
@@ -113,8 +125,8 @@ func CheckRemoval(ctx context.Context, c *laptop.Cluster, namespace, name string
 	if err != nil || export.Annotations[keptname.Annotation] == "" {
 		return nil // the removal itself reports an export that cannot be read
 	}
-	why, err := dependence(ctx, c, namespace, name)
-	switch {
+	n, err := nameOf(ctx, c, namespace, name)
+	switch why := whyDependent(n); {
 	case apierrors.IsNotFound(err):
 	case err != nil:
 		return fmt.Errorf("context %s: cannot tell whether the name %s.%s works without federator: %w; pass --force to go on anyway",

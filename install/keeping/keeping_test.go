@@ -1,6 +1,7 @@
 package keeping
 
 import (
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -8,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
-	mcsfake "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/fake"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
@@ -40,55 +40,36 @@ func TestExamineReportsNamesThatAreNotKeptAsAsked(t *testing.T) {
 	}
 }
 
-func TestNameWithoutAnyPodIsAnError(t *testing.T) {
-	for name, c := range map[string]struct {
-		podsService string
-		remotePods  []discoveryv1.Endpoint
-		want        bool
-	}{
-		"the annotation was removed first": {want: true},
-		"it is scaled to zero":             {podsService: "web-pods"},
-		"it has moved to another cluster":  {remotePods: []discoveryv1.Endpoint{{Addresses: []string{"10.2.0.1"}}}},
-	} {
-		web := func(key, value string) metav1.ObjectMeta {
-			labels := map[string]string{discoveryv1.LabelServiceName: "web"}
-			return metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: labels, Annotations: map[string]string{key: value}}
-		}
-		selector := map[string]string{keptname.Selector: keptname.SelectorValue}
-		cluster := &laptop.Cluster{
-			MCS: mcsfake.NewSimpleClientset(&mcsv1beta1.ServiceExport{ObjectMeta: web(keptname.Annotation, "full")}),
-			Core: fake.NewSimpleClientset(
-				&corev1.Service{ObjectMeta: web(keptname.PodsAnnotation, c.podsService), Spec: corev1.ServiceSpec{Selector: selector}},
-				&discoveryv1.EndpointSlice{ObjectMeta: web("", ""), Endpoints: c.remotePods}),
-		}
-		problems := LookAtRequests(t.Context(), cluster).Examine(&installed.Facts{})[0].Problems
-		if got := problems[0].Severity == feature.Error; got != c.want {
-			t.Errorf("%s: found %+v", name, problems)
-		}
+func TestLookAtHeldPrintsThePatch(t *testing.T) {
+	service := func(name string, selector map[string]string) *corev1.Service {
+		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.ServiceSpec{Selector: selector}}
+	}
+	cluster := &laptop.Cluster{Core: fake.NewSimpleClientset(service("web", map[string]string{keptname.Key: "true"}), service("cart", nil))}
+	problems := LookAtHeld(t.Context(), cluster).Examine(&installed.Facts{})[0].Problems
+	const patch = `patch service web -p '{"spec":{"selector":{"federator.dev/held":null}}}'`
+	if len(problems) != 1 || problems[0].Severity != feature.Error || !strings.Contains(problems[0].Action, patch) {
+		t.Errorf("got %+v, want one error with %s", problems, patch)
 	}
 }
 
 func TestWhyDependent(t *testing.T) {
-	slice := func(label string, ready bool) *discoveryv1.EndpointSlice {
-		return &discoveryv1.EndpointSlice{
-			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{keptname.Label: label}},
-			Endpoints:  []discoveryv1.Endpoint{{Conditions: discoveryv1.EndpointConditions{Ready: &ready}}},
-		}
+	listing := func(ready bool) []*discoveryv1.EndpointSlice {
+		e := discoveryv1.Endpoint{Addresses: []string{"10.0.0.1"}, Conditions: discoveryv1.EndpointConditions{Ready: &ready}}
+		return []*discoveryv1.EndpointSlice{{Endpoints: []discoveryv1.Endpoint{e}}}
 	}
-	ready, unready, added := slice("", true), slice("", false), slice("true", true)
-	pods, none := map[string]string{"app": "web"}, map[string]string{keptname.Selector: keptname.SelectorValue}
+	ready, unready := listing(true), listing(false)
+	web := &corev1.Service{Spec: corev1.ServiceSpec{Selector: map[string]string{"app": "web"}}}
 	for name, c := range map[string]struct {
-		selector map[string]string
-		slices   []*discoveryv1.EndpointSlice
-		want     string
+		keptname.Name
+		want string
 	}{
-		"some own pods are ready":         {pods, []*discoveryv1.EndpointSlice{added, ready}, ""},
-		"the name is already down":        {pods, []*discoveryv1.EndpointSlice{unready}, ""},
-		"only added endpoints are ready":  {pods, []*discoveryv1.EndpointSlice{unready, added}, "none of its own pods is ready"},
-		"the full form without endpoints": {none, nil, "its Service selects no pods"},
-		"no selector":                     {nil, []*discoveryv1.EndpointSlice{added}, "its Service selects no pods"},
+		"some own pods are ready":        {keptname.Name{Service: web, Own: ready, Written: ready}, ""},
+		"the name is held":               {keptname.Name{Service: web, PodSlices: ready, Written: ready}, ""},
+		"the name is already down":       {keptname.Name{Service: web, Own: unready}, ""},
+		"only added endpoints are ready": {keptname.Name{Service: web, Own: unready, Written: ready}, "none of its own pods is ready"},
+		"no selector":                    {keptname.Name{Service: &corev1.Service{}, Written: ready}, "its Service selects no pods"},
 	} {
-		if got := whyDependent(&corev1.Service{Spec: corev1.ServiceSpec{Selector: c.selector}}, c.slices); got != c.want {
+		if got := whyDependent(c.Name); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -4,15 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/validation"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
@@ -20,15 +17,11 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-// FullFormCosts is printed with the manifests of the full form.
-const FullFormCosts = `# With these manifests, federator writes all endpoints of the name, so drills, evacuations and weights move every caller.
-# What that costs:
-# - While all replicas of this cluster are down, the name does not follow its pods. Do not roll them out or drain nodes then.
-# - The name has no endpoints after "unexport" or "uninstall". Restore its selector first.
-# - Only readers of EndpointSlices follow the name. "kubectl port-forward", readers of the older Endpoints API, and cloud
-#   load balancers that target pods need the Service that selects the pods.
-# Calls can fail for two seconds while the selector changes. To avoid that, add the Service's annotation first, by itself.
-`
+// FullFormCosts is printed once by an export in the full form.
+const FullFormCosts = `While federator holds a name in the full form, as during a drill:
+- Prometheus loses the targets of a ServiceMonitor. A PodMonitor keeps them.
+- Egress policies that name the Service, as on EKS or with Cilium's toServices, may lose its pods.
+- A deployment that removes the key from the selector, as a server-side apply does, brings the calls back.`
 
 // Manifests returns the objects that export a Service and keep its name in a form, which may be empty. It changes nothing.
 // sameData is that of [Set].
@@ -46,8 +39,7 @@ func Manifests(
 	if sameData {
 		metav1.SetMetaDataAnnotation(&export.ObjectMeta, keptname.SameDataAnnotation, "true")
 	}
-	services := c.Core.CoreV1().Services(namespace)
-	service, err := services.Get(ctx, name, metav1.GetOptions{})
+	service, err := c.Core.CoreV1().Services(namespace).Get(ctx, name, metav1.GetOptions{})
 	isNew := apierrors.IsNotFound(err) && form == catalog.KeptFull
 	if isNew {
 		service, err = fromImport(ctx, c, namespace, name)
@@ -55,24 +47,13 @@ func Manifests(
 	if err != nil {
 		return nil, fmt.Errorf("context %s: Service %s/%s: %w", c.Context, namespace, name, err)
 	}
-	if d := keptname.Decide(export.Annotations, service, nil); form != "" && d.Form == "" {
+	if d := keptname.Decide(export.Annotations, service, nil, nil); form != "" && d.Form == "" {
 		return nil, &Refusal{namespace + "/" + name, d.Message}
 	}
-	if form != catalog.KeptFull || !isNew && !keptname.SelectsPods(service) {
-		return encode(export)
-	}
-	kept := asWritten(service)
-	kept.Spec.Selector = map[string]string{keptname.Selector: keptname.SelectorValue}
 	if isNew {
-		return encode(export, kept)
+		return encode(export, service)
 	}
-	pods := podsService(service)
-	if _, err := services.Get(ctx, pods.Name, metav1.GetOptions{}); err == nil && keptname.PodsService(service) == "" {
-		return nil, fmt.Errorf("context %s already has a Service %s/%s; annotate the Service %s with %s=NAME to choose another name for "+
-			"the Service that selects its pods", c.Context, namespace, pods.Name, name, keptname.PodsAnnotation)
-	}
-	metav1.SetMetaDataAnnotation(&kept.ObjectMeta, keptname.PodsAnnotation, pods.Name)
-	return encode(pods, export, kept)
+	return encode(export)
 }
 
 // fromImport returns a Service for a cluster that only imports the service.
@@ -82,6 +63,7 @@ func fromImport(ctx context.Context, c *laptop.Cluster, namespace, name string) 
 		return nil, fmt.Errorf("it does not exist, and its ports cannot be read from an import: %w; export it from another cluster first", err)
 	}
 	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	service.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Service"))
 	if imported.Spec.Type == mcsv1beta1.Headless {
 		service.Spec.ClusterIP = corev1.ClusterIPNone
 	}
@@ -92,37 +74,6 @@ func fromImport(ctx context.Context, c *laptop.Cluster, namespace, name string) 
 		service.Spec.Ports = append(service.Spec.Ports, port)
 	}
 	return service, nil
-}
-
-// podsService returns the Service that takes over the selector. It has no labels, so that nothing finds the pods twice.
-func podsService(service *corev1.Service) *corev1.Service {
-	const suffix = "-pods"
-	name := keptname.PodsService(service)
-	if name == "" {
-		name = service.Name[:min(len(service.Name), validation.DNS1035LabelMaxLength-len(suffix))]
-		name = strings.TrimRight(name, "-") + suffix
-	}
-	pods := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: service.Namespace, Name: name}}
-	pods.Spec = corev1.ServiceSpec{
-		Selector: service.Spec.Selector, Ports: slices.Clone(service.Spec.Ports),
-		IPFamilyPolicy: service.Spec.IPFamilyPolicy, IPFamilies: service.Spec.IPFamilies,
-	}
-	for i := range pods.Spec.Ports {
-		pods.Spec.Ports[i].NodePort = 0
-	}
-	pods.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Service"))
-	return pods
-}
-
-// asWritten returns a Service without what the API server has added.
-func asWritten(service *corev1.Service) *corev1.Service {
-	out := &corev1.Service{ObjectMeta: written(service.ObjectMeta), Spec: *service.Spec.DeepCopy()}
-	out.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Service"))
-	out.Spec.ClusterIP, out.Spec.ClusterIPs, out.Spec.InternalTrafficPolicy = "", nil, nil
-	if out.Spec.SessionAffinity == corev1.ServiceAffinityNone {
-		out.Spec.SessionAffinity = ""
-	}
-	return out
 }
 
 func written(m metav1.ObjectMeta) metav1.ObjectMeta {

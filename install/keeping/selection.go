@@ -21,21 +21,16 @@ type Selection struct {
 	Except    []string
 }
 
-// Exportable returns the selected Services, in order. It leaves out those that have no endpoints of their own to offer, and those that
-// only select the pods of another.
+// Exportable returns the selected Services, in order. It leaves out those that have no endpoints of their own to offer.
 func (s Selection) Exportable(ctx context.Context, c *laptop.Cluster) ([]string, error) {
 	services, err := s.services(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	selectsForAnother := map[string]bool{}
-	for _, service := range services {
-		selectsForAnother[keptname.PodsService(&service)] = true
-	}
 	var names []string
 	for name, service := range services {
 		isAPIServer := s.Namespace == metav1.NamespaceDefault && name == "kubernetes"
-		if s.has(name, service.Labels) && service.Spec.Type != corev1.ServiceTypeExternalName && !selectsForAnother[name] && !isAPIServer {
+		if s.has(name, service.Labels) && service.Spec.Type != corev1.ServiceTypeExternalName && !isAPIServer {
 			names = append(names, name)
 		}
 	}
@@ -72,7 +67,7 @@ func (s Selection) has(name string, serviceLabels labels.Set) bool {
 
 // services returns the users' Services by name. An exception that names none is an error, because a typo would include that Service.
 func (s Selection) services(ctx context.Context, c *laptop.Cluster) (map[string]corev1.Service, error) {
-	list, err := c.Core.CoreV1().Services(s.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "!" + imports.LabelImport})
+	list, err := c.Core.CoreV1().Services(s.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "!" + imports.LabelImport + ",!" + keptname.PodsLabel})
 	if err != nil {
 		return nil, fmt.Errorf("context %s: list the Services of namespace %s: %w", c.Context, s.Namespace, err)
 	}

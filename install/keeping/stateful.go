@@ -68,13 +68,13 @@ func statefulServices(services []corev1.Service, stores []store, endpoints []dis
 	for _, slice := range endpoints {
 		for _, e := range slice.Endpoints {
 			if e.TargetRef != nil && e.TargetRef.Name != "" {
-				listed[[2]string{slice.Labels[discoveryv1.LabelServiceName], e.TargetRef.Name}] = true
+				listed[[2]string{keptname.ServiceOf(&slice), e.TargetRef.Name}] = true
 			}
 		}
 	}
 	why := map[string]string{}
 	for _, s := range services {
-		selector := labels.SelectorFromSet(s.Spec.Selector)
+		selector := labels.SelectorFromSet(keptname.OwnSelector(&s))
 		i := slices.IndexFunc(stores, func(st store) bool {
 			return st.service == s.Name || listed[[2]string{s.Name, st.pod}] || !selector.Empty() && selector.Matches(st.labels)
 		})
@@ -83,11 +83,6 @@ func statefulServices(services []corev1.Service, stores []store, endpoints []dis
 			why[s.Name] = "it is part of its own cluster"
 		case i >= 0:
 			why[s.Name] = stores[i].why
-		}
-	}
-	for _, s := range services {
-		if reason := why[keptname.PodsService(&s)]; reason != "" {
-			why[s.Name] = reason
 		}
 	}
 	return why

@@ -37,8 +37,8 @@ func shop() *fake.Clientset {
 	}
 	claim := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}
 	withClaim := corev1.PodSpec{Volumes: []corev1.Volume{{VolumeSource: claim}}}
-	full := service("full", "")
-	full.Annotations = map[string]string{keptname.PodsAnnotation: "db"}
+	full := service("full", "db")
+	full.Spec.Selector[keptname.Key] = "true"
 	return fake.NewSimpleClientset(
 		service("web", "web"), service("external", ""), service("db", "db"), service("peers", ""),
 		service("files", "files"), service("queue", "queue"), service("primary", ""), full,

@@ -127,3 +127,13 @@ func (w *Watcher) record(sample, suspects []visit, answers func(netip.AddrPort) 
 		}
 	}
 }
+
+// Withdraws reports whether a service has pods on dead nodes. w may be nil.
+func (w *Watcher) Withdraws(service catalog.ServiceName) bool {
+	if w == nil {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.withdrawn[service]) > 0
+}

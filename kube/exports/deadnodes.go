@@ -23,7 +23,7 @@ func (w *worker) readyPods(set *catalog.EndpointSet) (pods []deadnodes.Pod) {
 		return nil
 	}
 	nodeOf := map[string]string{} // by address
-	for _, slice := range oldestFirst(append(in.slices, in.podSlices...)) {
+	for _, slice := range oldestFirst(in.slices) {
 		for _, e := range slice.Endpoints {
 			if e.NodeName != nil && len(e.Addresses) > 0 && healthOf(e.Conditions, set.Headless) == catalog.Healthy {
 				nodeOf[e.Addresses[0]] = *e.NodeName

@@ -59,9 +59,8 @@ type serviceObjects struct {
 	export  *mcs.ServiceExport
 	service *corev1.Service // nil if the Service does not exist
 	slices  []*discoveryv1.EndpointSlice
-	// podsService is the Service from which service takes further endpoints, or nil. podSlices are its slices.
+	// podsService is the [keptname.PodsService], or nil. Its slices are among those above.
 	podsService *corev1.Service
-	podSlices   []*discoveryv1.EndpointSlice
 	// zone is the zone of a node, "" if it is not known.
 	zone func(node string) string
 	// sidecar returns the value of [catalog.Endpoint.Sidecar]. It is nil unless sidecars are enabled.
@@ -88,7 +87,7 @@ func derive(in serviceObjects) (*catalog.EndpointSet, Verdict) {
 	set.Properties = propertiesOf(in.export, in.service, &omitted)
 	set.Identities = identitiesOf(in.export, &omitted)
 	checkRoutesAnnotation(in.export, &omitted)
-	setKeptName(set, in, &omitted)
+	setKeptName(set, in)
 	for i := range set.Ports {
 		if len(set.Ports[i].AppProtocol) > maxProtocol {
 			set.Ports[i].AppProtocol = ""

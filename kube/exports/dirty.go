@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // dirty is the set of services whose endpoints must be computed again. The informers' handlers add to it, and [Source.Run]
@@ -52,7 +53,7 @@ func (d *dirty) take() (services map[catalog.ServiceName]struct{}, nodes bool) {
 func (d *dirty) serviceHandler() cache.ResourceEventHandler {
 	mark := func(object any) {
 		if m, err := meta.Accessor(unwrapDeleted(object)); err == nil {
-			d.markService(catalog.ServiceName{Namespace: m.GetNamespace(), Name: m.GetName()})
+			d.markService(catalog.ServiceName{Namespace: m.GetNamespace(), Name: keptname.OwnerOf(m)})
 		}
 	}
 	return cache.ResourceEventHandlerFuncs{
@@ -101,6 +102,6 @@ func unwrapDeleted(object any) any {
 }
 
 func serviceOf(slice *discoveryv1.EndpointSlice) (catalog.ServiceName, bool) {
-	name := slice.Labels[discoveryv1.LabelServiceName]
+	name := keptname.ServiceOf(slice)
 	return catalog.ServiceName{Namespace: slice.Namespace, Name: name}, name != ""
 }

@@ -35,7 +35,7 @@ type portNumbers struct {
 // endpoint that moves is briefly in two slices (KEP-752).
 func mergeEndpoints(in serviceObjects, set *catalog.EndpointSet, omitted *omissions) []catalog.Endpoint {
 	byAddress := map[netip.Addr]*sliceEndpoint{}
-	for _, slice := range oldestFirst(slices.Concat(in.slices, in.podSlices)) {
+	for _, slice := range oldestFirst(in.slices) {
 		if slice.AddressType == discoveryv1.AddressTypeFQDN {
 			omitted.fqdnSlices++
 			continue

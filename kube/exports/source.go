@@ -14,7 +14,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/deadnodes"
-	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/source"
 )
 
@@ -134,9 +133,6 @@ func New(o Options) (*Source, error) {
 	nodes := o.Cluster.CoreInformers.Core().V1().Nodes().Informer()
 	slices := o.Cluster.CoreInformers.Discovery().V1().EndpointSlices().Informer()
 	if err := slices.AddIndexers(cache.Indexers{byService: indexSlice}); err != nil {
-		return nil, err
-	}
-	if err := services.AddIndexers(cache.Indexers{byPodsService: keptname.IndexByPodsService}); err != nil {
 		return nil, err
 	}
 	s.objects = objects{exports: exports.GetStore(), services: services.GetIndexer(), nodes: nodes.GetStore(),

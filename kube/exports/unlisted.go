@@ -36,7 +36,7 @@ func exportOf(set *catalog.EndpointSet) *mcs.ServiceExport {
 	}}
 	x.Annotations = map[string]string{IdentitiesAnnotation: strings.Join(set.Identities, ",")}
 	if form := set.KeptName(); form != "" {
-		x.Annotations[keptname.Annotation] = string(form)
+		x.Annotations[keptname.Annotation] = string(form.Asked())
 	}
 	if p := set.Properties; p != nil {
 		x.Spec.ExportedLabels, x.Spec.ExportedAnnotations = p.Labels, p.Annotations

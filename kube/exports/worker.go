@@ -76,7 +76,6 @@ func (w *worker) processDirty() {
 	if nodes {
 		w.updateTopology(services)
 	}
-	w.objects.addBorrowers(services)
 	healthChanges := map[catalog.ServiceName]*catalog.EndpointSet{}
 	for name := range services {
 		w.rederive(name, healthChanges)
@@ -147,12 +146,11 @@ func (w *worker) derive(name catalog.ServiceName) *catalog.EndpointSet {
 
 func (w *worker) objectsOf(name catalog.ServiceName, export *mcs.ServiceExport) serviceObjects {
 	in := serviceObjects{cluster: w.name, export: export, zone: w.topology.zone}
+	// The pods Service is read first, because it records the key only after the Service has got it.
+	in.podsService, _ = w.objects.serviceWithSlices(name.Namespace + "/" + keptname.PodsService(name.Name))
 	in.service, in.slices = w.objects.serviceWithSlices(name.String())
 	if w.sidecars != nil {
 		in.sidecar = w.sidecars.marker(name.Namespace, w.published(name)) // finds the endpoints whose pods have a sidecar
-	}
-	if pods := keptname.PodsService(in.service); pods != "" {
-		in.podsService, in.podSlices = w.objects.serviceWithSlices(name.Namespace + "/" + pods)
 	}
 	return in
 }

@@ -23,7 +23,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
-	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/source"
 )
 
@@ -70,7 +69,7 @@ func sourceWithoutInformers() *Source {
 	s.metrics, _ = newMetrics(nil, s.verdicts)
 	store, listed := func() cache.Store { return cache.NewStore(cache.MetaNamespaceKeyFunc) }, func() bool { return true }
 	s.objects = objects{exports: store(), nodes: store(), exportsListed: listed, nodesListed: listed,
-		services: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{byPodsService: keptname.IndexByPodsService}),
+		services: cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil),
 		slices:   cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{byService: indexSlice})}
 	return s
 }

@@ -15,6 +15,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/kube"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // client is the part of a typed Kubernetes client that the writer uses.
@@ -35,6 +36,9 @@ func send(ctx context.Context, c *kube.Cluster, w *Write) (metav1.Object, error)
 		}
 		return write[*mcsv1beta1.ServiceImport](ctx, imports, w.Verb, o)
 	case *corev1.Service:
+		if w.Verb == AddKey || w.Verb == RemoveKey {
+			return result(keptname.SetKey(ctx, c.Core, o, w.Verb == AddKey))
+		}
 		return write[*corev1.Service](ctx, c.Core.CoreV1().Services(ns), w.Verb, o)
 	case *discoveryv1.EndpointSlice:
 		return write[*discoveryv1.EndpointSlice](ctx, c.Core.DiscoveryV1().EndpointSlices(ns), w.Verb, o)

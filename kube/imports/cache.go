@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // byImport is the index of our objects by the service that they belong to.
@@ -131,6 +132,12 @@ func (v *objectCache) names() map[catalog.ServiceName]struct{} {
 	for _, x := range exports {
 		out[catalog.ServiceName{Namespace: x.Namespace, Name: x.Name}] = struct{}{}
 	}
+	services, _ := v.services.List(labels.Everything())
+	for _, s := range services {
+		if owner := keptname.OwnerOf(s); owner != s.Name || keptname.IsHeld(s) {
+			out[catalog.ServiceName{Namespace: s.Namespace, Name: owner}] = struct{}{}
+		}
+	}
 	for _, indexer := range v.owned {
 		for _, text := range indexer.ListIndexFuncValues(byImport) {
 			if namespace, name, ok := strings.Cut(text, "/"); ok {
@@ -157,6 +164,7 @@ func (v *objectCache) facts(name catalog.ServiceName, now time.Time) Facts {
 	if s, err := v.services.Services(name.Namespace).Get(DerivedName(name)); err == nil {
 		f.Service = s
 	}
+	f.Exported, f.Pods = v.keptServices(name)
 	listed, _ := v.slices.ByIndex(byImport, name.String()) // fails only for an unknown index
 	for _, o := range listed {
 		if s := o.(*discoveryv1.EndpointSlice); s.Labels[discoveryv1.LabelManagedBy] == ManagedBy {
@@ -190,6 +198,12 @@ func (v *objectCache) overlay(name catalog.ServiceName, f *Facts, now time.Time)
 			f.Export, caughtUp = newerOf(&write, f.Export, now)
 		case kindService:
 			f.Service, caughtUp = newerOf(&write, f.Service, now)
+		case kindKeptService:
+			if write.name == name.Name {
+				f.Exported, caughtUp = newerOf(&write, f.Exported, now)
+			} else {
+				f.Pods, caughtUp = newerOf(&write, f.Pods, now)
+			}
 		case kindSlice:
 			at := slices.IndexFunc(f.Slices, func(s *discoveryv1.EndpointSlice) bool { return s.Name == write.name })
 			var have, next *discoveryv1.EndpointSlice
@@ -283,7 +297,7 @@ func (v *objectCache) deleted(object any) {
 	}
 	name, ok := serviceOf(o)
 	if !ok { // an export, or an unmanaged object
-		name = catalog.ServiceName{Namespace: o.GetNamespace(), Name: o.GetName()}
+		name = catalog.ServiceName{Namespace: o.GetNamespace(), Name: keptname.OwnerOf(o)}
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -367,6 +381,8 @@ const (
 	kindService = "Service"
 	kindSlice   = "EndpointSlice"
 	kindLease   = "Lease"
+	// kindKeptService is the Service of a kept name, or its pods Service.
+	kindKeptService = "KeptService"
 )
 
 func kindOfObject(o metav1.Object) string {
@@ -376,6 +392,9 @@ func kindOfObject(o metav1.Object) string {
 	case *mcsv1beta1.ServiceExport:
 		return kindExport
 	case *corev1.Service:
+		if o.GetLabels()[LabelImport] == "" {
+			return kindKeptService
+		}
 		return kindService
 	}
 	return kindSlice

@@ -69,7 +69,6 @@ type intent struct {
 	export     types.UID
 	generation int64 // the generation of the ServiceExport
 	kept       keptname.Decision
-	keptPods   *catalog.EndpointSet // the own pods of a kept name that the catalog may lack
 	// Inputs that all services share, or that change with time.
 	conditions *catalog.Conditions
 	ramp       locality.Factors // how far traffic has returned to recovered localities
@@ -81,7 +80,7 @@ type intent struct {
 
 func (in *Input) intent() intent {
 	out := intent{service: in.Service, conditions: in.Conditions, ramp: in.Ramp, zones: in.Zones, onePort: in.onePort}
-	out.hasIstio, out.kept, out.keptPods = in.hasIstio, in.kept.Decision, in.kept.exported
+	out.hasIstio, out.kept = in.hasIstio, in.kept.Decision
 	if in.Verdict != nil {
 		out.verdict = *in.Verdict
 	}
@@ -93,8 +92,7 @@ func (in *Input) intent() intent {
 
 // sameService compares the inputs of this service. sameShared compares the others.
 func (i *intent) sameService(j *intent) bool {
-	return i.service == j.service && i.verdict == j.verdict && i.export == j.export && i.generation == j.generation &&
-		i.kept == j.kept && i.keptPods == j.keptPods
+	return i.service == j.service && i.verdict == j.verdict && i.export == j.export && i.generation == j.generation && i.kept == j.kept
 }
 
 func (i *intent) sameShared(j *intent) bool {

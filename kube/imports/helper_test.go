@@ -119,6 +119,9 @@ type store struct {
 	oldCRD bool
 	// dualStack is true if the cluster also supports IPv6.
 	dualStack bool
+	// selected is the slice of the pods that a kept name selects. With slowController, only [store.listPods] updates Kubernetes' slices.
+	selected       *discoveryv1.EndpointSlice
+	slowController bool
 }
 
 // newImportingCluster returns a store for cluster west-1 in us-west, where the namespace exists.
@@ -201,6 +204,10 @@ func (s *store) apply(t testing.TB, w Write) {
 		}
 		f.Import = o
 	case *corev1.Service:
+		if kindOfObject(o) == kindKeptService {
+			s.applyKept(w)
+			return
+		}
 		if w.Verb == Delete {
 			f.Service = nil
 			return

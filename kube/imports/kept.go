@@ -22,8 +22,7 @@ import (
 //
 //   - In the form overflow they list only ready endpoints that Kubernetes does not, and only while the own pods do not suffice.
 //     They have no zone hints. kube-proxy then ignores the hints of the own pods, which would hide these endpoints.
-//   - In the full form they list what the import does, and each local pod has its reference and its node.
-//   - While the federation has not accepted the name, they list at most the own pods.
+//   - While the name is held (hold.go), or has no selector, they list what the import does. A local pod has its reference and its node.
 
 // keptFacts are the objects that decide the slices of a kept name. They are read-only.
 type keptFacts struct {
@@ -31,12 +30,15 @@ type keptFacts struct {
 	// service is the exported Service, and ownSlices are its slices that federator did not write.
 	service   *corev1.Service
 	ownSlices []*discoveryv1.EndpointSlice
+	// podsService is the [keptname.PodsService] or nil, and podSlices are its slices.
+	podsService *corev1.Service
+	podSlices   []*discoveryv1.EndpointSlice
+	// mayHold is [Config.MayHold]. onDeadNodes is true if Kubernetes lists pods whose nodes do not answer.
+	mayHold, onDeadNodes bool
+	// listsOwnPods is true, in the copy with which the slices are planned, if those must lead to the own pods too.
+	listsOwnPods bool
 	// pods has the entries of Kubernetes for the local pods that may be listed.
 	pods map[netip.Addr]*discoveryv1.Endpoint
-	// exported is what the cluster exports according to the API server, and read has those of its pods that serve. Both are nil
-	// until that is known.
-	exported *catalog.EndpointSet
-	read     *catalog.Backend
 	// slices are those that federator wrote, sorted by name.
 	slices []*discoveryv1.EndpointSlice
 }
@@ -67,20 +69,20 @@ func (in *Input) planKeptName() *planner {
 	own.forKeptName = true
 	own.Facts.Service, own.Facts.Slices, own.meshCopies = k.service, k.slices, nil
 	p := &planner{Input: &own, Plan: Plan{Urgency: Rest}}
-	switch {
-	case in.Facts.Unread || !in.Facts.Namespace:
-	case k.Form != "" && in.publishedForm() != "":
+	if in.Facts.Unread || !in.Facts.Namespace || k.Reason == keptname.ReasonEndpointsFrom { // the last has no other endpoints
+		return p
+	}
+	accepted := k.Form != "" && in.publishedForm() != ""
+	if accepted {
 		own.Service = withPortsOf(in.Service, k.service)
-		if k.ListsOwnPods || !in.ownPodsSuffice() {
-			p.planSlices(stateReady)
-		} else {
-			p.clearSlices()
-		}
-	case k.ListsOwnPods && k.read != nil:
-		own.Service = withPortsOf(&catalog.Service{Name: in.Name, Backends: []catalog.Backend{*k.read}}, k.service)
-		own.Conditions, own.Ramp = &catalog.Conditions{Region: in.Region}, nil
+	}
+	wantsHold := accepted && k.mayHold && k.Form.Asked() == catalog.KeptFull && keptname.SelectsPods(k.service) && own.callsLeave()
+	holds := k.holds(wantsHold)
+	own.kept.listsOwnPods = holds || k.Form == catalog.KeptFull && !keptname.SelectsPods(k.service)
+	switch {
+	case accepted && (own.kept.listsOwnPods || !in.ownPodsSuffice()):
 		p.planSlices(stateReady)
-	case k.ListsOwnPods && !in.knowsOwnPods:
+	case holds: // the slices stay until Kubernetes lists the pods again
 	case k.Form != "": // this replica may only lag behind
 		p.clearSlices()
 	default:
@@ -91,6 +93,7 @@ func (in *Input) planKeptName() *planner {
 		}
 	}
 	p.noteOverflow()
+	p.planHold(wantsHold, holds)
 	return p
 }
 
@@ -118,7 +121,7 @@ func withPortsOf(s *catalog.Service, local *corev1.Service) *catalog.Service {
 // ownPodsSuffice reports whether enough of the own pods are ready that their health causes no spill-over. It ignores everything
 // that takes traffic from ready pods, such as a drill or a weight, because Kubernetes would keep listing them.
 func (in *Input) ownPodsSuffice() bool {
-	ready, lost := len(readyAddresses(in.kept.ownSlices)), 0
+	ready, lost := len(keptname.Ready(in.kept.ownSlices...)), 0
 	own := in.ownBackend()
 	for i := range own.Set.Endpoints {
 		lost += btoi(own.IsPod(i) && own.Health[i] == catalog.Unhealthy && own.Counts(i))
@@ -130,21 +133,9 @@ func (in *Input) ownPodsSuffice() bool {
 	return ready > 0 && ready*overprovisioning >= (ready+lost)*100
 }
 
-func readyAddresses(all []*discoveryv1.EndpointSlice) map[netip.Addr]bool {
-	ready := map[netip.Addr]bool{}
-	for _, s := range all {
-		for i := range s.Endpoints {
-			if e := &s.Endpoints[i]; e.Conditions.Ready == nil || *e.Conditions.Ready {
-				ready[addressOf(e)] = true
-			}
-		}
-	}
-	return ready
-}
-
 // keptMembers turns the chosen endpoints into those of a kept name.
 func (in *Input) keptMembers(members []member) []member {
-	if in.kept.ListsOwnPods {
+	if in.kept.listsOwnPods {
 		for i := range members {
 			if m := &members[i]; m.Cluster == in.Cluster {
 				m.pod = in.kept.pods[m.Address]
@@ -167,7 +158,7 @@ func (in *Input) isOwnPod(e *locality.Endpoint) bool {
 
 // noteOverflow records an Event on the export when a name begins or ceases to overflow.
 func (p *planner) noteOverflow() {
-	if len(p.Writes) == 0 || p.kept.Form == "" || p.kept.ListsOwnPods {
+	if len(p.Writes) == 0 || p.kept.Form == "" || p.kept.listsOwnPods || p.kept.podsService != nil {
 		return
 	}
 	before, after := slices.ContainsFunc(p.Facts.Slices, listsReady), leavesReady(p.Facts.Slices, p.Writes)
@@ -185,7 +176,7 @@ func (p *planner) noteOverflow() {
 func (in *Input) keptCondition() metav1.Condition {
 	k := &in.kept
 	switch {
-	case k.Form == "":
+	case k.Form == "" || k.Form == catalog.KeptYielded:
 		return condition(keptname.Condition, false, k.Reason, k.Message)
 	case in.Verdict.Refused != "":
 		return condition(keptname.Condition, false, ReasonExportRefused, "the name leads only to this cluster: "+in.Verdict.Refused)
@@ -193,16 +184,55 @@ func (in *Input) keptCondition() metav1.Condition {
 		return condition(keptname.Condition, false, string(mcsv1beta1.ServiceExportReasonPending),
 			fmt.Sprintf("the region has not stored the form %s yet; all its replicas must run release 0.7.0 or later", k.Form))
 	}
+	if why := in.whyNoFailover(); why != "" {
+		return condition(keptname.Condition, false, keptname.ReasonNoFailover, "the name cannot fail over yet, because "+why+"; once it can, "+k.Message)
+	}
 	return condition(keptname.Condition, true, k.Reason, k.Message)
 }
 
+// whyNoFailover returns why some port of the name has nowhere to go, or "". It ignores health, because a standby may be scaled to zero.
+func (in *Input) whyNoFailover() string {
+	policy, _ := in.Conditions.Policy(in.Name)
+	why := "no other cluster exports the Service"
+	var usable []*catalog.EndpointSet
+	for _, b := range in.Service.Backends {
+		var obstacles []obstacle
+		if in.topology().Remote(b.Region) {
+			obstacles = slices.DeleteFunc(in.obstacles(&b), func(o obstacle) bool { return o.reason == reasonNoLane })
+		}
+		switch {
+		case b.Set.Cluster == in.Cluster && !slices.ContainsFunc(b.Set.Endpoints, func(e catalog.Endpoint) bool { return e.Origin != "" }):
+		case b.Region != in.Region && policy.FailoverRegions != nil && !slices.Contains(policy.FailoverRegions, b.Region):
+			why = "the failoverRegions of its policy exclude " + b.Region
+		case len(obstacles) > 0:
+			why = obstacles[0].text
+		default:
+			usable = append(usable, b.Set)
+		}
+	}
+	if len(usable) == 0 {
+		return why
+	}
+	for _, port := range withPortsOf(in.Service, in.kept.service).Ports {
+		exposes := func(set *catalog.EndpointSet) bool { return len(exposedBy(set, []catalog.Port{port})) > 0 }
+		if !slices.ContainsFunc(usable, exposes) {
+			return fmt.Sprintf("no other cluster exports its port %d/%s", port.Number, port.Protocol)
+		}
+	}
+	return ""
+}
+
 // keptOwner returns the owner of a kept name's slices. With the export as their owner, Kubernetes deletes them even while no
-// replica runs. The Service stands in while ServiceExports cannot be read.
+// replica runs. The Service stands in while ServiceExports cannot be read, and while the slices must outlast the key.
 func (in *Input) keptOwner() metav1.OwnerReference {
-	if x := in.Facts.Export; x != nil {
+	if x := in.Facts.Export; x != nil && in.kept.podsService == nil {
 		return metav1.OwnerReference{APIVersion: mcsv1beta1.GroupVersion.String(), Kind: kindExport, Name: x.Name, UID: x.UID}
 	}
-	return metav1.OwnerReference{APIVersion: "v1", Kind: kindService, Name: in.kept.service.Name, UID: in.kept.service.UID}
+	return ownedBy(in.kept.service)
+}
+
+func ownedBy(s *corev1.Service) metav1.OwnerReference {
+	return metav1.OwnerReference{APIVersion: "v1", Kind: kindService, Name: s.Name, UID: s.UID}
 }
 
 func isKeptSlice(object metav1.Object) bool { return object.GetLabels()[keptname.Label] != "" }

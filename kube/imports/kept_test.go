@@ -20,23 +20,66 @@ import (
 func (s *store) keep(form catalog.KeptName, own catalog.Backend) {
 	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: checkout.Namespace, Name: checkout.Name}}
 	service.Spec = corev1.ServiceSpec{ClusterIP: "172.20.9.9", IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol}, Ports: servicePorts(own.Set.Ports)}
-	k := keptFacts{service: service, pods: map[netip.Addr]*discoveryv1.Endpoint{}, exported: own.Set, read: &own}
-	slice := &discoveryv1.EndpointSlice{}
+	service.Spec.Selector = map[string]string{"app": "checkout"}
+	k := &s.in.kept
+	if k.service == nil {
+		k.service = service
+	}
+	k.pods, k.mayHold = map[netip.Addr]*discoveryv1.Endpoint{}, true
+	s.selected = &discoveryv1.EndpointSlice{}
+	s.selected.Labels = map[string]string{discoveryv1.LabelManagedBy: "endpointslice-controller.k8s.io"}
 	for i, e := range own.Set.Endpoints {
-		entry := discoveryv1.Endpoint{Addresses: []string{e.Address.String()}, NodeName: new("node"), TargetRef: &corev1.ObjectReference{Name: e.ID}}
+		entry := discoveryv1.Endpoint{Addresses: []string{e.Address.String()}, NodeName: new("node"), Zone: &e.Zone}
+		entry.TargetRef = &corev1.ObjectReference{Name: e.ID}
 		entry.Conditions.Ready = new(own.Health[i] == catalog.Healthy)
-		slice.Endpoints, k.pods[e.Address] = append(slice.Endpoints, entry), &entry
+		s.selected.Endpoints = append(s.selected.Endpoints, entry)
+		k.pods[e.Address] = &entry
 	}
-	if form == catalog.KeptFull {
-		service.Annotations = map[string]string{keptname.PodsAnnotation: "checkout-pods"}
-	} else {
-		service.Spec.Selector, k.ownSlices = map[string]string{"app": "checkout"}, []*discoveryv1.EndpointSlice{slice}
-	}
-	k.Decision = keptname.Decide(map[string]string{keptname.Annotation: string(form)}, service, k.ownSlices)
-	s.in.kept, s.in.knowsOwnPods, s.in.Verdict = k, true, &Verdict{Valid: true}
+	s.listPods()
+	k.Decision = keptname.Decide(map[string]string{keptname.Annotation: string(form)}, k.service, k.podsService, k.ownSlices)
+	s.in.knowsOwnPods, s.in.Verdict = true, &Verdict{Valid: true}
 	if s.in.Facts.Export == nil {
 		s.in.Facts.Export = &mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: checkout.Namespace, Name: checkout.Name, UID: "export"}}
 	}
+}
+
+// listPods does what Kubernetes' EndpointSlice controller does.
+func (s *store) listPods() {
+	k := &s.in.kept
+	k.ownSlices, k.podSlices = nil, nil
+	if !keptname.IsHeld(k.service) {
+		k.ownSlices = append(k.ownSlices, s.selected)
+	}
+	if k.podsService != nil {
+		k.podSlices = append(k.podSlices, s.selected)
+	}
+}
+
+// applyKept executes a write to the Service of a kept name, or to its pods Service.
+func (s *store) applyKept(w Write) {
+	k, service := &s.in.kept, w.Object.(*corev1.Service).DeepCopy()
+	switch w.Verb {
+	case AddKey:
+		service.Spec.Selector[keptname.Key] = "true"
+		k.service = service
+	case RemoveKey:
+		delete(service.Spec.Selector, keptname.Key)
+		k.service = service
+	case Delete:
+		k.podsService = nil
+	default:
+		k.podsService = service
+	}
+	if !s.slowController {
+		s.listPods()
+	}
+	if k.Asked() {
+		k.Decision = keptname.Decide(map[string]string{keptname.Annotation: string(k.Form.Asked())}, k.service, k.podsService, nil)
+	}
+}
+
+func (s *store) weighEqually() {
+	s.in.Conditions.Policies = map[string]catalog.Policy{checkout.String(): {Weights: map[string]uint32{"us-west": 50, "us-east": 50}}}
 }
 
 // setKept replaces the exports. The first is that of west-1, which keeps the name.
@@ -65,24 +108,21 @@ func keptAtHome(endpoints ...string) catalog.Backend {
 func keptAbroad() catalog.Backend { return backend("east-1@us-east/a", healthy(4)) }
 
 func TestKeptNameListsWhatItsFormAllows(t *testing.T) {
-	weighted := func(s *store) {
-		s.in.Conditions.Policies = map[string]catalog.Policy{checkout.String(): {Weights: map[string]uint32{"us-west": 50, "us-east": 50}}}
-	}
 	for name, c := range map[string]struct {
 		own            string
 		other          catalog.Backend
 		edit           func(*store)
 		overflow, full map[string]int
 	}{
-		"all pods are ready":          {own: healthy(4), full: map[string]int{"west-1": 4}},
-		"enough pods are ready":       {own: healthy(3) + unhealthy(1), full: map[string]int{"west-1": 3}},
-		"new pods are starting":       {own: healthy(1) + "???", full: map[string]int{"west-1": 1}},
-		"half of the pods failed":     {own: healthy(5) + unhealthy(5), overflow: map[string]int{"east-1": 2}, full: map[string]int{"west-1": 5, "east-1": 2}},
+		"all pods are ready":          {own: healthy(4)},
+		"enough pods are ready":       {own: healthy(3) + unhealthy(1)},
+		"new pods are starting":       {own: healthy(1) + "???"},
+		"half of the pods failed":     {own: healthy(5) + unhealthy(5), overflow: map[string]int{"east-1": 2}, full: map[string]int{"east-1": 2}},
 		"all pods failed":             {own: unhealthy(2), overflow: map[string]int{"east-1": 4}, full: map[string]int{"east-1": 4}},
 		"the last pod terminates":     {own: draining(1), overflow: map[string]int{"east-1": 4}, full: map[string]int{"east-1": 4}},
 		"there are no pods":           {overflow: map[string]int{"east-1": 4}, full: map[string]int{"east-1": 4}},
-		"a policy has weights":        {own: healthy(4), edit: weighted, full: map[string]int{"west-1": 4, "east-1": 4}},
-		"the region has two clusters": {own: healthy(4), other: backend("west-2@us-west/a", healthy(4)), full: map[string]int{"west-1": 4, "west-2": 4}},
+		"a policy has weights":        {own: healthy(4), edit: (*store).weighEqually, full: map[string]int{"west-1": 4, "east-1": 4}},
+		"the region has two clusters": {own: healthy(4), other: backend("west-2@us-west/a", healthy(4))},
 		"the other cluster of the region remains": {
 			own: unhealthy(1), other: backend("west-2@us-west/a", healthy(4)), overflow: map[string]int{"west-2": 4}, full: map[string]int{"west-2": 4},
 		},
@@ -98,6 +138,9 @@ func TestKeptNameListsWhatItsFormAllows(t *testing.T) {
 					c.edit(s)
 				}
 				s.expectKept(t, want)
+				if held := keptname.IsHeld(s.in.kept.service); held != (want["west-1"] > 0) {
+					t.Errorf("the name is held: %t", held)
+				}
 			})
 		}
 	}
@@ -147,6 +190,7 @@ func TestKeptNameRefersOnlyToLocalPods(t *testing.T) {
 	other.Set.Endpoints[0].Address = own.Set.Endpoints[1].Address
 	s := newImportingCluster(t)
 	s.setKept(t, catalog.KeptFull, own, other)
+	s.weighEqually()
 	s.settle(t)
 	for _, slice := range s.in.Facts.Slices {
 		want := isKeptSlice(slice) && slice.Labels[mcsv1beta1.LabelSourceCluster] == "west-1"
@@ -181,16 +225,34 @@ func TestKeptNameReachesOtherNetworksThroughGateways(t *testing.T) {
 }
 
 func TestKeptNameStaysInItsClusterUnlessTheExportIsAccepted(t *testing.T) {
-	for form, want := range map[catalog.KeptName]map[string]int{catalog.KeptOverflow: nil, catalog.KeptFull: {"west-1": 1}} {
+	for _, form := range []catalog.KeptName{catalog.KeptOverflow, catalog.KeptFull} {
 		s := newImportingCluster(t)
+		s.weighEqually()
 		own := keptAtHome(healthy(1), unhealthy(3))
 		s.setKept(t, form, own, keptAbroad())
 		s.settle(t)
 		s.setExports(t, keptAbroad())
 		s.in.Verdict.Refused = "rule payments denies it"
-		s.expectKept(t, want)
+		s.expectKept(t, nil)
 		if c := findCondition(t, s.in.Facts.Export.Status.Conditions, keptname.Condition); c.Reason != ReasonExportRefused {
 			t.Errorf("%s: got %v", form, c)
+		}
+	}
+}
+
+func TestKeptNameIsNotReportedAsKeptWithoutFailover(t *testing.T) {
+	other := catalog.Port{Name: "http", Protocol: catalog.TCP, Number: 81}
+	for want, others := range map[string][]catalog.Backend{
+		"also leads to other clusters":             {backend("east-1@us-east/a", unhealthy(1))},
+		"no other cluster exports the Service":     nil,
+		"no other cluster exports its port 80/TCP": {withPorts(keptAbroad(), other)},
+	} {
+		s := newImportingCluster(t)
+		s.setKept(t, catalog.KeptOverflow, keptAtHome(healthy(1)), others...)
+		s.settle(t)
+		c := findCondition(t, s.in.Facts.Export.Status.Conditions, keptname.Condition)
+		if !strings.Contains(c.Message, want) || (c.Status == metav1.ConditionTrue) != strings.HasPrefix(want, "also") {
+			t.Errorf("got %v, want %q", c, want)
 		}
 	}
 }

@@ -1,8 +1,8 @@
 package imports
 
 import (
+	"cmp"
 	"net/netip"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -11,9 +11,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube/keptname"
 )
-
-// byPodsService is the index of Services by the Service that selects their pods; see [keptname.PodsAnnotation].
-const byPodsService = "federator.dev/import-pods-service"
 
 // separateSlices leaves only the import's own slices in the facts. All managed slices have the same label, so that the cache
 // and every release find them.
@@ -39,25 +36,22 @@ func (w *Writer) readKeptName(in *Input) {
 	case x != nil && x.DeletionTimestamp == nil:
 		annotations = x.Annotations
 	case !w.objects.exportsSynced() && (in.publishedForm() != "" || len(in.kept.slices) > 0): // unreadable exports stay as they are
-		annotations = map[string]string{keptname.Annotation: string(catalog.KeptOverflow)}
-		if form := in.publishedForm(); form != "" {
-			annotations[keptname.Annotation] = string(form)
-		}
-	}
-	if _, asked := annotations[keptname.Annotation]; !asked {
-		return
+		annotations = map[string]string{keptname.Annotation: string(cmp.Or(in.publishedForm().Asked(), catalog.KeptOverflow))}
 	}
 	k := &in.kept
-	k.service = w.own.localService(in.Name)
-	if k.service == nil || k.service.Spec.Type == corev1.ServiceTypeExternalName {
+	k.service, k.podsService = in.Facts.Exported, in.Facts.Pods
+	if _, asked := annotations[keptname.Annotation]; !asked && k.podsService == nil {
 		return
 	}
-	k.ownSlices = w.own.slicesOf(in.Name)
-	k.Decision = keptname.Decide(annotations, k.service, k.ownSlices)
-	if !k.ListsOwnPods {
+	k.ownSlices, k.podSlices, _ = keptname.Separate(w.own.exportedSlices(in.Name))
+	if k.service != nil && k.service.Spec.Type != corev1.ServiceTypeExternalName {
+		k.Decision = keptname.Decide(annotations, k.service, k.podsService, k.ownSlices)
+	}
+	if k.Form.Asked() != catalog.KeptFull && k.podsService == nil {
 		return
 	}
-	k.exported, k.read = w.own.backend(in.Name)
+	k.mayHold = w.cfg.MayHold == nil || w.cfg.MayHold()
+	k.onDeadNodes = w.cfg.DeadNodes.Withdraws(in.Name)
 	k.pods = map[netip.Addr]*discoveryv1.Endpoint{}
 	w.own.addPods(k.pods, in.Name)
 	if in.Service != nil {
@@ -67,51 +61,42 @@ func (w *Writer) readKeptName(in *Input) {
 	}
 }
 
-// queueKeptName queues an exported Service that has changed, if it keeps its name.
+// queueKeptName queues the kept name that a Service or a slice of Kubernetes belongs to.
 func (w *Writer) queueKeptName(object any) {
-	key, err := cache.DeletionHandlingObjectToName(object)
-	if err != nil {
+	var name catalog.ServiceName
+	switch o := object.(type) {
+	case cache.DeletedFinalStateUnknown:
+		w.queueKeptName(o.Obj)
 		return
+	case *discoveryv1.EndpointSlice:
+		name = catalog.ServiceName{Namespace: o.Namespace, Name: keptname.ServiceOf(o)}
+	case *corev1.Service:
+		name = catalog.ServiceName{Namespace: o.Namespace, Name: keptname.OwnerOf(o)}
 	}
-	x, err := w.objects.exports.ServiceExports(key.Namespace).Get(key.Name)
-	if err == nil && x.Annotations[keptname.Annotation] != "" {
-		w.Look(catalog.ServiceName{Namespace: key.Namespace, Name: key.Name})
+	x, err := w.objects.exports.ServiceExports(name.Namespace).Get(name.Name)
+	exported, pods := w.objects.keptServices(name)
+	if err == nil && x.Annotations[keptname.Annotation] != "" || pods != nil || keptname.IsHeld(exported) {
+		w.Look(name)
 	}
 }
 
-// localService returns a Service of the cluster, or nil.
-func (o *ownPods) localService(name catalog.ServiceName) *corev1.Service {
-	object, _, _ := o.services.GetByKey(name.String())
-	service, _ := object.(*corev1.Service)
-	return service
+// keptServices returns a local Service and its pods Service, each of which may be nil. It reads the latter first, because that
+// records the key only after the Service has got it.
+func (v *objectCache) keptServices(name catalog.ServiceName) (exported, pods *corev1.Service) {
+	if s, err := v.services.Services(name.Namespace).Get(keptname.PodsService(name.Name)); err == nil && keptname.OwnerOf(s) == name.Name {
+		pods = s
+	}
+	exported, _ = v.services.Services(name.Namespace).Get(name.Name)
+	return exported, pods
 }
 
-// slicesOf returns the slices of a local Service that federator did not write.
-func (o *ownPods) slicesOf(name catalog.ServiceName) (own []*discoveryv1.EndpointSlice) {
+// exportedSlices returns the slices from which the endpoints of a local Service are exported.
+func (o *ownPods) exportedSlices(name catalog.ServiceName) (own []*discoveryv1.EndpointSlice) {
 	found, _ := o.slices.ByIndex(byOwnService, name.String()) // fails only for an unknown index
 	for _, object := range found {
 		own = append(own, object.(*discoveryv1.EndpointSlice))
 	}
 	return own
-}
-
-// exportedSlices returns the slices from which the endpoints of a local Service are exported.
-func (o *ownPods) exportedSlices(name catalog.ServiceName) []*discoveryv1.EndpointSlice {
-	own := o.slicesOf(name)
-	if pods := keptname.PodsService(o.localService(name)); pods != "" {
-		return slices.Concat(own, o.slicesOf(catalog.ServiceName{Namespace: name.Namespace, Name: pods}))
-	}
-	return own
-}
-
-// withBorrowers returns a local Service, and those that take their endpoints from it.
-func (o *ownPods) withBorrowers(name catalog.ServiceName) []catalog.ServiceName {
-	names := []catalog.ServiceName{name}
-	found, _ := o.services.ByIndex(byPodsService, name.String()) // fails only for an unknown index
-	for _, object := range found {
-		names = append(names, catalog.ServiceName{Namespace: name.Namespace, Name: object.(*corev1.Service).Name})
-	}
-	return names
 }
 
 // addPods adds the entries of a local Service's pods. While an address passes to a new pod, the ready one has it.
@@ -124,23 +109,4 @@ func (o *ownPods) addPods(pods map[netip.Addr]*discoveryv1.Endpoint, name catalo
 			}
 		}
 	}
-}
-
-// backend returns what the cluster exports of a service according to the API server alone, and a backend with the pods that serve.
-func (o *ownPods) backend(name catalog.ServiceName) (*catalog.EndpointSet, *catalog.Backend) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	read := o.set(name)
-	if read == nil {
-		return nil, nil
-	}
-	b := &catalog.Backend{Region: o.region, Set: new(*read)}
-	b.Set.Endpoints = nil
-	for _, e := range o.withOpenPorts(read) {
-		if e.Health == catalog.Healthy || e.Health == catalog.Draining {
-			b.Set.Endpoints = append(b.Set.Endpoints, e)
-			b.Health = append(b.Health, e.Health)
-		}
-	}
-	return read, b
 }

@@ -22,7 +22,7 @@ func (w *Writer) LookUpKeptNames(scope catalog.Scope) catalog.SampleBucket {
 		}
 		if in.Facts = w.objects.facts(s.Name, time.Now()); !in.Facts.Unread {
 			in.separateSlices()
-			in.kept.ownSlices = w.own.slicesOf(s.Name)
+			w.readKeptName(&in)
 			in.lookUpKeptName(scope, &sum)
 		}
 	}
@@ -30,13 +30,18 @@ func (w *Writer) LookUpKeptNames(scope catalog.Scope) catalog.SampleBucket {
 }
 
 // lookUpKeptName adds one lookup to sum, unless the slices do not show whether the name leads into the scope. The own pods of a
-// name in the form overflow never count as in the scope, because a drill reports them as traffic that it cannot move.
+// name that only overflows never count as in the scope, because a drill reports them as traffic that it cannot move.
 func (in *Input) lookUpKeptName(scope catalog.Scope, sum *catalog.SampleBucket) {
 	regions := map[string]bool{}
-	if len(readyAddresses(in.kept.ownSlices)) > 0 {
-		regions[in.Region] = true
-	}
 	var inScope, unknown bool
+	for _, s := range in.kept.ownSlices {
+		for _, e := range s.Endpoints {
+			if e.Conditions.Ready == nil || *e.Conditions.Ready {
+				regions[in.Region] = true
+				inScope = inScope || in.kept.Form == catalog.KeptFull && scope.Contains(in.Region, in.Cluster, value(e.Zone))
+			}
+		}
+	}
 	backends := locality.AllBackends(in.Service)
 	for _, s := range in.kept.slices {
 		if !listsReady(s) {

@@ -20,7 +20,6 @@ type ownPods struct {
 	*catalog.Catalog
 	region, cluster string
 	slices          cache.Indexer // all EndpointSlices of the cluster
-	services        cache.Indexer
 
 	mu    sync.Mutex
 	known bool                   // there has been an update

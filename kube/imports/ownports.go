@@ -8,6 +8,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // A pod may lack a named target port, as the old pods do while a Deployment gains a port. Kubernetes lists it in a slice without
@@ -22,7 +23,7 @@ func ownServiceOf(object any) (*discoveryv1.EndpointSlice, catalog.ServiceName) 
 	if !ok || s.Labels[discoveryv1.LabelServiceName] == "" || s.Labels[LabelImport] != "" {
 		return nil, catalog.ServiceName{}
 	}
-	return s, catalog.ServiceName{Namespace: s.Namespace, Name: s.Labels[discoveryv1.LabelServiceName]}
+	return s, catalog.ServiceName{Namespace: s.Namespace, Name: keptname.ServiceOf(s)}
 }
 
 func ownServiceIndexKeys(object any) ([]string, error) {
@@ -48,12 +49,10 @@ func (o *ownPods) sliceChanged(object any) (changed []catalog.ServiceName) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, name := range o.withBorrowers(owner) {
-		if set := o.set(name); set != nil && lacksAnyPort(s, set.Ports) {
-			changed = append(changed, o.invalidate(name)...)
-		}
+	if set := o.set(owner); set != nil && lacksAnyPort(s, set.Ports) {
+		return o.invalidate(owner)
 	}
-	return changed
+	return nil
 }
 
 // withOpenPorts returns the endpoints of a local set, with the number 0 for each port that one of them lacks.

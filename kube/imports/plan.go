@@ -11,6 +11,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/locality"
 )
 
@@ -56,6 +57,8 @@ type Facts struct {
 	Service *corev1.Service
 	Slices  []*discoveryv1.EndpointSlice
 	Export  *mcsv1beta1.ServiceExport
+	// Exported is the cluster's own Service of that name, and Pods its [keptname.PodsService].
+	Exported, Pods *corev1.Service
 	// Unread means that Services or EndpointSlices cannot be read, so the import cannot be
 	// planned. ImportUnread means that ServiceImports cannot be read. Import is then
 	// reconstructed from the derived Service and never written, but the endpoints are still
@@ -72,7 +75,7 @@ type Facts struct {
 // Verb is what a [Write] does.
 type Verb int
 
-// The verbs. ApplyStatus is a server-side apply of the status, the others are full
+// The verbs. ApplyStatus is a server-side apply of the status, and the last two are [keptname.SetKey]. The others are full
 // updates of an object at the resourceVersion that it names.
 const (
 	Create Verb = iota
@@ -80,11 +83,13 @@ const (
 	UpdateStatus
 	ApplyStatus
 	Delete
+	AddKey
+	RemoveKey
 )
 
 // String returns the verb's label in metrics.
 func (v Verb) String() string {
-	return [...]string{"create", "update", "status", "status", "delete"}[v]
+	return [...]string{"create", "update", "status", "status", "delete", "update", "update"}[v]
 }
 
 // Write is one request to the API server.
@@ -178,7 +183,7 @@ func Make(in Input) Plan {
 	if p.Urgent == 0 { // planImport set no boundary, so Urgency applies to all writes so far
 		p.Urgent = len(p.Writes)
 	}
-	if in.kept.Asked() || len(in.kept.slices) > 0 {
+	if in.kept.Asked() || len(in.kept.slices) > 0 || in.kept.podsService != nil || keptname.IsHeld(in.kept.service) {
 		p.prepend(in.planKeptName())
 	}
 	p.reportExport() // comes last, because clients do not depend on it and the write may be refused

@@ -44,6 +44,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	if !w.waitForSync(ctx) {
 		return ctx.Err()
 	}
+	defer w.giveBackIfLast(ctx)
 	stop := w.events.start(ctx, w.cfg.Kube.Core)
 	defer stop()
 	var background sync.WaitGroup

@@ -85,7 +85,11 @@ func (w *Writer) repair(ctx context.Context, name catalog.ServiceName, limit *ra
 		return nil
 	}
 	for _, write := range Make(in).Writes {
-		if kind := kindOfObject(write.Object); kind != kindSlice && (kind != kindService || write.Verb != Update) {
+		kind := kindOfObject(write.Object)
+		if kind == kindKeptService {
+			continue // only the holder of the Lease takes a name over or gives it back
+		}
+		if kind != kindSlice && (kind != kindService || write.Verb != Update) {
 			break
 		}
 		if err := limit.Wait(ctx); err != nil {

@@ -219,8 +219,10 @@ func dependsOnRefused(write, refused *Write) bool {
 		return write.Verb == Delete && kindOfObject(refused.Object) == kindSlice && isKeptSlice(write.Object) == isKeptSlice(refused.Object)
 	case kindExport:
 		return false
+	case kindKeptService:
+		return refused.Verb == AddKey
 	}
-	return !isKeptSlice(refused.Object)
+	return !isKeptSlice(refused.Object) && kindOfObject(refused.Object) != kindKeptService
 }
 
 func (w *Writer) send(ctx context.Context, name catalog.ServiceName, write *Write) error {

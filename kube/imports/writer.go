@@ -15,7 +15,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kube"
-	"github.com/federator/federator/kube/keptname"
+	"github.com/federator/federator/kube/deadnodes"
 	"github.com/federator/federator/locality/follow"
 )
 
@@ -57,6 +57,10 @@ type Config struct {
 	// May reports whether this replica may write for its cluster. While it may not, it releases
 	// the Lease and does not compete for it. nil means true.
 	May func() bool
+	// MayHold reports whether all replicas would keep exporting the pods of a name that is held. nil means true.
+	MayHold func() bool
+	// DeadNodes may be nil.
+	DeadNodes *deadnodes.Watcher
 	// Verdict returns [Input.Verdict] for a service, or nil if the service has no ServiceExport.
 	Verdict func(catalog.ServiceName) *Verdict
 	// Notices become Events; see [Notice]. It may be nil.
@@ -155,13 +159,10 @@ func (w *Writer) listen() error {
 		return err
 	}
 	services, namespaces := core.Services().Informer(), core.Namespaces().Informer()
-	if err := services.AddIndexers(cache.Indexers{byPodsService: keptname.IndexByPodsService}); err != nil {
-		return err
-	}
 	if err := namespaces.AddIndexers(cache.Indexers{byIstio: istioIndexKeys}); err != nil {
 		return err
 	}
-	w.own.slices, w.own.services = endpoints.GetIndexer(), services.GetIndexer()
+	w.own.slices = endpoints.GetIndexer()
 	queueByName := func(object any) {
 		if key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(object); err == nil {
 			ns, name, _ := cache.SplitMetaNamespaceKey(key)
@@ -175,6 +176,7 @@ func (w *Writer) listen() error {
 	}
 	queueBySlice := func(object any) {
 		queueByLabel(object)
+		w.queueKeptName(object)
 		for _, name := range w.own.sliceChanged(object) {
 			w.Look(name)
 		}

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/catalog"
@@ -15,55 +16,56 @@ import (
 func TestDecide(t *testing.T) {
 	const (
 		selecting = "spec: {selector: {app: web}}"
-		marked    = "spec: {selector: {app: web, federator.dev/endpoints: managed}}"
+		held      = "spec: {selector: {app: web, federator.dev/held: 'true'}}"
 		borrowing = "metadata: {name: web, annotations: {federator.dev/endpoints-from: web-pods}}\n"
+		listed    = "endpoints: [{addresses: [10.0.0.1]}]\n"
 	)
 	for name, c := range map[string]struct {
 		value, service, slice string
+		wasHeld               bool
 		want                  Decision // its message is a part of the expected one
 	}{
-		"overflow":                               {value: "overflow", service: selecting, want: Decision{catalog.KeptOverflow, false, ReasonOverflow, "do not move"}},
-		"full":                                   {value: "full", service: borrowing + marked, want: Decision{catalog.KeptFull, true, ReasonFull, "all endpoints"}},
-		"full, after the service has moved away": {value: "full", service: "spec: {}", want: Decision{catalog.KeptFull, true, ReasonFull, ""}},
-		"a Service that borrows its pods cannot be left without them": {
-			value: "overflow", service: borrowing + marked, want: Decision{catalog.KeptFull, true, ReasonFull, ""},
+		"overflow": {value: "overflow", service: selecting, want: Decision{catalog.KeptOverflow, ReasonOverflow, "do not move"}},
+		"full": {
+			value: "full", service: selecting, slice: listed + "metadata: {labels: {endpointslice.kubernetes.io/managed-by: " + sliceController + "}}",
+			want: Decision{catalog.KeptFull, ReasonFull, Key},
 		},
-		"full, before the selector changes": {
-			value: "full", service: borrowing + selecting, want: Decision{catalog.KeptOverflow, true, ReasonOverflow, "replace the Service's selector"},
-		},
-		"full, with the slices of a removed selector": {
-			value: "full", service: "spec: {}", slice: "endpoints: [{addresses: [10.0.0.1]}]",
-			want: Decision{catalog.KeptOverflow, false, ReasonOverflow, "other EndpointSlices"},
+		"full, while it is held":   {value: "full", service: held, wasHeld: true, want: Decision{catalog.KeptFull, ReasonFull, ""}},
+		"the key was removed":      {value: "full", service: selecting, wasHeld: true, want: Decision{catalog.KeptYielded, ReasonKeyRemoved, "deployment tool"}},
+		"full, without a selector": {value: "full", service: "spec: {}", want: Decision{catalog.KeptFull, ReasonFull, "all endpoints"}},
+		"full, with a slice that the key would not empty": {
+			value: "full", service: selecting, slice: listed, want: Decision{catalog.KeptOverflow, ReasonOverflow, "no selector manages"},
 		},
 		"full, with federator's own slices": {
-			value: "full", service: marked, slice: "metadata: {labels: {federator.dev/kept-name: 'true'}}\nendpoints: [{addresses: [10.0.0.1]}]",
-			want: Decision{catalog.KeptFull, true, ReasonFull, ""},
+			value: "full", service: "spec: {}", slice: listed + "metadata: {labels: {federator.dev/kept-name: 'true'}}",
+			want: Decision{catalog.KeptFull, ReasonFull, ""},
 		},
-		"a misspelled form": {value: "true", service: borrowing + marked, want: Decision{"", true, ReasonInvalid, "overflow or full"}},
-		"the pods of another namespace": {
-			value: "full", service: "metadata: {annotations: {federator.dev/endpoints-from: bank/vault}}",
-			want: Decision{"", false, ReasonInvalid, "in this namespace"},
+		"the full form of release 0.7": {
+			value: "full", service: borrowing + "spec: {selector: {federator.dev/endpoints: managed}}",
+			want: Decision{"", ReasonEndpointsFrom, "give the Service the selector"},
 		},
+		"that form, with its selector back": {value: "full", service: borrowing + selecting, want: Decision{catalog.KeptFull, ReasonFull, ""}},
+		"a misspelled form":                 {value: "true", service: selecting, want: Decision{"", ReasonInvalid, "overflow or full"}},
 		"the API server": {
-			value: "overflow", service: "metadata: {namespace: default, name: kubernetes}", want: Decision{"", false, ReasonUnsupported, "API server"},
+			value: "overflow", service: "metadata: {namespace: default, name: kubernetes}", want: Decision{"", ReasonUnsupported, "API server"},
 		},
-		"headless": {value: "overflow", service: "spec: {clusterIP: None}", want: Decision{"", false, ReasonUnsupported, "headless"}},
+		"headless": {value: "overflow", service: "spec: {clusterIP: None}", want: Decision{"", ReasonUnsupported, "headless"}},
 		"unready pods are published": {
-			value: "overflow", service: "spec: {publishNotReadyAddresses: true}", want: Decision{"", false, ReasonUnsupported, "publishNotReady"},
+			value: "overflow", service: "spec: {publishNotReadyAddresses: true}", want: Decision{"", ReasonUnsupported, "publishNotReady"},
 		},
 		"internal traffic stays on the node": {
-			value: "overflow", service: "spec: {internalTrafficPolicy: Local}", want: Decision{"", false, ReasonUnsupported, "internalTrafficPolicy"},
+			value: "overflow", service: "spec: {internalTrafficPolicy: Local}", want: Decision{"", ReasonUnsupported, "internalTrafficPolicy"},
 		},
 		"outside traffic stays on the node": {
 			value: "overflow", service: "spec: {type: LoadBalancer, externalTrafficPolicy: Local}",
-			want: Decision{catalog.KeptOverflow, false, ReasonOverflow, "outside traffic does not fail over"},
+			want: Decision{catalog.KeptOverflow, ReasonOverflow, "outside traffic does not fail over"},
 		},
 		"full, and outside traffic stays on the node": {
-			value: "full", service: borrowing + "spec: {type: LoadBalancer, externalTrafficPolicy: Local}",
-			want: Decision{"", true, ReasonUnsupported, "externalTrafficPolicy"},
+			value: "full", service: "spec: {type: LoadBalancer, externalTrafficPolicy: Local}",
+			want: Decision{"", ReasonUnsupported, "externalTrafficPolicy"},
 		},
 		"a node port": {
-			value: "overflow", service: "spec: {type: NodePort}", want: Decision{catalog.KeptOverflow, false, ReasonOverflow, "goes to other clusters too"},
+			value: "overflow", service: "spec: {type: NodePort}", want: Decision{catalog.KeptOverflow, ReasonOverflow, "goes to other clusters too"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -71,16 +73,27 @@ func TestDecide(t *testing.T) {
 			var slice discoveryv1.EndpointSlice
 			must.OK(t, yaml.UnmarshalStrict([]byte(c.service), &service))
 			must.OK(t, yaml.UnmarshalStrict([]byte(c.slice), &slice))
-			got := Decide(map[string]string{Annotation: c.value}, &service, []*discoveryv1.EndpointSlice{&slice})
+			var pods corev1.Service
+			if c.wasHeld {
+				pods.Annotations = map[string]string{Key: "true"}
+			}
+			got := Decide(map[string]string{Annotation: c.value}, &service, &pods, []*discoveryv1.EndpointSlice{&slice})
 			if strings.Contains(got.Message, c.want.Message) {
 				got.Message = c.want.Message
 			}
 			if got != c.want {
 				t.Errorf("got  %+v\nwant %+v", got, c.want)
 			}
-			if d := Decide(nil, &service, nil); d != (Decision{}) {
+			if d := Decide(nil, &service, nil, nil); d != (Decision{}) {
 				t.Errorf("without the annotation: got %+v", d)
 			}
 		})
+	}
+}
+
+func TestPodsServiceHasAValidAndDistinctName(t *testing.T) {
+	long := strings.Repeat("a", 62)
+	if a, b := PodsService(long+"a"), PodsService(long+"b"); a == b || len(validation.IsDNS1035Label(a)) > 0 {
+		t.Errorf("got %s and %s", a, b)
 	}
 }

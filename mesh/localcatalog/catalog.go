@@ -37,7 +37,6 @@ type Catalog struct {
 	byEndpoint  index[netip.Addr, *service]
 	bySelector  index[label, *service]
 	byImport    index[catalog.ServiceName, *service]
-	byPodsFrom  index[catalog.ServiceName, *service]
 
 	pods        map[sidecar.PodName]*pod
 	podsAt      index[netip.Addr, *pod]
@@ -100,7 +99,6 @@ func New(config Config) *Catalog {
 		byEndpoint:  index[netip.Addr, *service]{},
 		bySelector:  index[label, *service]{},
 		byImport:    index[catalog.ServiceName, *service]{},
-		byPodsFrom:  index[catalog.ServiceName, *service]{},
 		pods:        map[sidecar.PodName]*pod{},
 		podsAt:      index[netip.Addr, *pod]{},
 		podsByLabel: index[label, *pod]{},

@@ -66,27 +66,3 @@ func (c *Catalog) staysLocal(s *service, view *catalog.Service, port uint16) boo
 	ownPodsServe := s.reach[familyPort{s.prefersIPv6(), port}].usable
 	return slices.ContainsFunc(rules, isOnlyLocal) && (ownPodsServe || !slices.ContainsFunc(rules, needsOwnPods))
 }
-
-func (s *service) podsFrom() catalog.ServiceName {
-	return catalog.ServiceName{Namespace: s.Name.Namespace, Name: s.PodsFrom}
-}
-
-func (c *Catalog) linkPodsFrom(s *service, present bool) {
-	if s.PodsFrom != "" {
-		c.byPodsFrom.link(s.podsFrom(), s, present)
-		c.markSelectedPods(s)
-	}
-}
-
-// alsoForBorrowers makes a visitor of a pod's ports see the Services that take the pod from another one. So their policies
-// govern it before it is an endpoint, and while a drill keeps it out of their slices.
-func (c *Catalog) alsoForBorrowers(visit func(*service, Port, uint16)) func(*service, Port, uint16) {
-	return func(s *service, port Port, number uint16) {
-		visit(s, port, number)
-		for borrower := range c.byPodsFrom[s.Name] {
-			if at := slices.IndexFunc(borrower.Ports, func(p Port) bool { return p.Name == port.Name }); at >= 0 {
-				visit(borrower, borrower.Ports[at], number)
-			}
-		}
-	}
-}

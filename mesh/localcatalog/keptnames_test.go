@@ -69,20 +69,3 @@ func TestASidecarFollowsAKeptNameWithMTLS(t *testing.T) {
 		})
 	}
 }
-
-// The Service of the full form selects no pod, and lists none during a drill. Its policies must govern the pods all the same.
-func TestAKeptNameGovernsThePodsOfAnotherService(t *testing.T) {
-	web, pods := aService("shop/web", "10.96.0.1"), aService("shop/web-pods", "10.96.0.2")
-	web.PodsFrom, pods.Selector = "web-pods", map[string]string{"app": "web"}
-	for _, order := range [][]Service{{web, pods}, {pods, web}} {
-		w := newWorld()
-		w.SetPod(aPod("shop/web-1", "web"))
-		w.SetPod(aPod("bank/web-1", "web"))
-		w.SetService(order[0])
-		w.SetService(order[1])
-		expect(t, w.uses("shop/web-1"), "8080: shop/web:80 shop/web-pods:80")
-		expect(t, w.uses("bank/web-1"), "")
-		w.DeleteService(web.Name)
-		expect(t, w.uses("shop/web-1"), "8080: shop/web-pods:80")
-	}
-}

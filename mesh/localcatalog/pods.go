@@ -113,17 +113,8 @@ func (s *service) selects(p *Pod) bool {
 	return len(s.Selector) > 0
 }
 
-// markSelectedPods marks the pods that a Service selects, or takes from another Service.
+// markSelectedPods marks the pods that a Service selects. It examines those with the rarest label of the selector.
 func (c *Catalog) markSelectedPods(s *service) {
-	c.markBySelector(s)
-	if from := c.services[s.podsFrom()]; from != nil {
-		c.markBySelector(from)
-		c.markListedPods(from)
-	}
-}
-
-// markBySelector examines the pods with the rarest label of the selector.
-func (c *Catalog) markBySelector(s *service) {
 	var candidates set[*pod]
 	for key, value := range s.Selector {
 		pods := c.podsByLabel[label{s.Name.Namespace, key, value}]
@@ -166,14 +157,14 @@ func (c *Catalog) portsOf(p *Pod) (ports []sidecar.PodPort) {
 	for _, declared := range p.Ports {
 		uses[declared.Number] = nil
 	}
-	c.eachServicePort(p, c.alsoForBorrowers(func(s *service, port Port, number uint16) {
+	c.eachServicePort(p, func(s *service, port Port, number uint16) {
 		uses[number] = append(uses[number], serverport.Use{Service: s.Name, Port: port.inCatalog()})
 		for _, route := range c.routes.To(s.Name) {
 			if route.Port.Number == port.Number {
 				uses[number] = append(uses[number], route.From)
 			}
 		}
-	}))
+	})
 	for _, number := range slices.Sorted(maps.Keys(uses)) {
 		if number != 0 && p.captures(number) {
 			ports = append(ports, sidecar.PodPort{Number: number, Uses: serverport.SortUses(uses[number])})

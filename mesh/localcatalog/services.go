@@ -65,9 +65,6 @@ func (c *Catalog) replaceService(s *service, next Service) {
 	if !samePorts || !maps.Equal(s.Selector, next.Selector) {
 		links = append(links, c.linkSelector)
 	}
-	if !samePorts || s.PodsFrom != next.PodsFrom {
-		links = append(links, c.linkPodsFrom)
-	}
 	links = append(links, c.linkEndpoints)
 	for _, link := range links {
 		link(s, false)

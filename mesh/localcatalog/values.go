@@ -30,8 +30,6 @@ type Service struct {
 	NodeChooses bool
 	// Imports names the federated service of the same namespace whose clusterset IPs Addresses are, or is empty.
 	Imports string
-	// PodsFrom names the Service of the same namespace that selects further pods for this one, or is empty. Endpoints has them.
-	PodsFrom string
 	// Overflows is true if its slices list ready endpoints that federator has added to its kept name. Endpoints lacks those.
 	Overflows bool
 	// Affinity is true if it has session affinity.

@@ -31,9 +31,8 @@ func convertService(service *corev1.Service, endpointSlices []*discoveryv1.Endpo
 		Name:            catalog.ServiceName{Namespace: service.Namespace, Name: service.Name},
 		Addresses:       parseAddresses(spec.ClusterIPs...),
 		FiltersExternal: len(spec.LoadBalancerSourceRanges) > 0 || service.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey] != "",
-		Selector:        spec.Selector,
+		Selector:        keptname.OwnSelector(service),
 		Affinity:        spec.SessionAffinity == corev1.ServiceAffinityClientIP,
-		PodsFrom:        keptname.PodsService(service),
 	}
 	out.NodeChooses = out.Affinity
 	for _, p := range spec.Ports {

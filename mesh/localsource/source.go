@@ -27,8 +27,6 @@ import (
 const (
 	// byService is the index of EndpointSlices by their Service, "NAMESPACE/NAME".
 	byService = "federator.dev/local-service"
-	// byPodsService is the index of Services by the Service that selects their pods.
-	byPodsService = "federator.dev/local-pods-service"
 	// The ServiceCIDRs are listed and not watched, because they rarely change and older clusters lack them. The
 	// catalog covers the addresses outside them anyway.
 	rangesEvery, rangesTimeout = 5 * time.Minute, 5 * time.Second
@@ -67,9 +65,6 @@ func New(cluster *kube.Cluster, config localcatalog.Config, sidecars bool, log *
 	services := cluster.CoreInformers.Core().V1().Services().Informer()
 	endpointSlices := cluster.CoreInformers.Discovery().V1().EndpointSlices().Informer()
 	if err := endpointSlices.AddIndexers(cache.Indexers{byService: indexSlice}); err != nil {
-		return nil, err
-	}
-	if err := services.AddIndexers(cache.Indexers{byPodsService: keptname.IndexByPodsService}); err != nil {
 		return nil, err
 	}
 	s := &Source{Catalog: localcatalog.New(config), client: cluster.Core, log: log, services: services.GetIndexer(), slices: endpointSlices.GetIndexer()}
@@ -168,28 +163,21 @@ func indexSlice(object any) ([]string, error) {
 	return nil, nil
 }
 
-// serviceNameOf returns the name of a Service, or that of an EndpointSlice's Service.
+// serviceNameOf returns the name of a Service, or that of an EndpointSlice's Service. A pods Service is part of the Service that it copies.
 func serviceNameOf(object any) catalog.ServiceName {
 	switch o := object.(type) {
 	case cache.DeletedFinalStateUnknown:
 		return serviceNameOf(o.Obj)
 	case *corev1.Service:
-		return catalog.ServiceName{Namespace: o.Namespace, Name: o.Name}
+		return catalog.ServiceName{Namespace: o.Namespace, Name: keptname.OwnerOf(o)}
 	case *discoveryv1.EndpointSlice:
-		return catalog.ServiceName{Namespace: o.Namespace, Name: o.Labels[discoveryv1.LabelServiceName]}
+		return catalog.ServiceName{Namespace: o.Namespace, Name: keptname.ServiceOf(o)}
 	}
 	return catalog.ServiceName{}
 }
 
 func (s *Source) serviceHandler() cache.ResourceEventHandler {
-	read := func(object any) {
-		name := serviceNameOf(object)
-		s.readService(name)
-		borrowers, _ := s.services.ByIndex(byPodsService, name.String()) // the index is there
-		for _, borrower := range borrowers {
-			s.readService(serviceNameOf(borrower))
-		}
-	}
+	read := func(object any) { s.readService(serviceNameOf(object)) }
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc: read, DeleteFunc: read,
 		UpdateFunc: func(old, next any) {
@@ -212,10 +200,6 @@ func (s *Source) readService(name catalog.ServiceName) {
 	}
 	var endpointSlices []*discoveryv1.EndpointSlice
 	found, _ := s.slices.ByIndex(byService, name.String()) // the index is there
-	if pods := keptname.PodsService(service); pods != "" {
-		borrowed, _ := s.slices.ByIndex(byService, name.Namespace+"/"+pods)
-		found = append(found, borrowed...)
-	}
 	for _, slice := range found {
 		endpointSlices = append(endpointSlices, slice.(*discoveryv1.EndpointSlice))
 	}

@@ -14,6 +14,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog/kubenames"
+	"github.com/federator/federator/kube/keptname"
 )
 
 // Plan contains the objects and patches to apply.
@@ -79,7 +80,8 @@ func (w *Workload) services(ctx context.Context, serves bool) ([]corev1.Service,
 		return nil, fmt.Errorf("context %s: find the Services of %s: %w", w.cluster.Context, w, err)
 	}
 	return slices.DeleteFunc(list.Items, func(s corev1.Service) bool {
-		return len(s.Spec.Selector) == 0 || !labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(w.template.Labels))
+		selector := labels.SelectorFromSet(keptname.OwnSelector(&s))
+		return selector.Empty() || keptname.OwnerOf(&s) != s.Name || !selector.Matches(labels.Set(w.template.Labels))
 	}), nil
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -53,7 +54,7 @@ func (w *Workload) redirect(ctx context.Context, s *corev1.Service, wanted redir
 // to lead to. It returns the service accounts of the pods that belong to other workloads.
 func (w *Workload) awaitEnvoys(ctx context.Context, r *routing, progress func(string)) ([]string, error) {
 	unchanged := fmt.Sprintf("%s has its Envoy sidecar, but Service %s/%s still points directly to the program, so do not require mTLS yet", w, w.Namespace, r.service.Name)
-	options := metav1.ListOptions{LabelSelector: labels.SelectorFromSet(r.service.Spec.Selector).String()}
+	options := metav1.ListOptions{LabelSelector: labels.SelectorFromSet(keptname.OwnSelector(r.service)).String()}
 	for waiting := ""; ; {
 		list, err := w.cluster.Core.CoreV1().Pods(w.Namespace).List(ctx, options)
 		if ctx.Err() != nil {

@@ -32,7 +32,7 @@ func keptNameRemarks(service *catalog.Service) (remarks []string) {
 			remarks = append(remarks, fmt.Sprintf("in cluster %s, %s leads %s", brief.List(clusters, maxSuggested), whatif.OwnName(service.Name), leads))
 		}
 	}
-	add(full, "where the clusterset name does")
+	add(full, "to the cluster's ready pods, and where the clusterset name does while calls must leave those")
 	add(overflow, "to the cluster's ready pods, and to other clusters only while those do not suffice; "+
 		"drills, evacuations, weights and capacity do not move its calls")
 	add(local, "only to the cluster's own pods, and does not fail over")

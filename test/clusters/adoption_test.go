@@ -47,7 +47,11 @@ func TestAdoptionAcrossNetworks(t *testing.T) {
 	a.followTheGuide()
 }
 
-const shopManifests, traefikManifests = "testdata/adoption/shop.yaml", "testdata/adoption/traefik.yaml"
+const (
+	shopManifests       = "testdata/adoption/shop.yaml"
+	traefikManifests    = "testdata/adoption/traefik.yaml"
+	prometheusManifests = "testdata/adoption/prometheus.yaml"
+)
 
 // These limit how long after a change calls may still fail.
 const (
@@ -55,7 +59,7 @@ const (
 	recoveryLimit = 2 * time.Second
 	// traefikLimit adds the time for which Traefik holds back a change that follows another.
 	traefikLimit = recoveryLimit + 2*time.Second
-	// changeLimit is for a change of a Service's selector, in one cluster after the other.
+	// changeLimit is for a port that is renamed, and renamed back. Kubernetes' own slices lag behind such a change too.
 	changeLimit = 10 * time.Second
 	// lossLimit is for the loss of a region, which federator and the provider must each detect.
 	lossLimit = 25 * time.Second
@@ -84,17 +88,21 @@ func openAdoption(t *testing.T, options controlplane.Options) *adoption {
 		}
 	})
 	a.loadTraefik()
+	prometheus, err := exec.LookPath("prometheus")
+	must.OK(t, err)
+	a.loadImage(t, controlplane.Image{Names: []string{"federator.test/prometheus:1"}, Program: prometheus, Dynamic: true})
 	for _, c := range a.clusters {
 		must.OK(t, c.real.Tag(t.Context(), envoyImage, officialEnvoy))
 		// Every inside call has a lookup. Without kubeadm's request, CoreDNS gets no CPU on a busy machine.
 		a.inCluster(c, "set", "resources", "deployment", "--all", "-n", metav1.NamespaceSystem, "--requests", "cpu=100m")
-		a.inCluster(c, "apply", "-f", traefikManifests, "-f", shopManifests)
+		a.inCluster(c, "apply", "-f", traefikManifests, "-f", shopManifests, "-f", prometheusManifests)
 	}
 	for _, c := range a.clusters {
 		a.inCluster(c, "wait", "deployment", "--all", "--all-namespaces", "--for", "condition=Available", "--timeout", "3m")
 		a.frontends[c] = a.kubectl(c, "get", "pods", "-l", "app=frontend", "-o", "jsonpath={.items[0].status.podIP}")
 	}
 	a.centralPods = strings.Fields(a.kubectl(a.central, "get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].metadata.name}"))
+	a.deployWithHelm("--take-ownership", "--server-side=false")
 	a.users = a.startProvider()
 	return a
 }
@@ -123,44 +131,51 @@ func (a *adoption) link(west, central string) {
 }
 
 func (a *adoption) followTheGuide() {
-	a.measure("the export", limits{}, a.keepNames)
+	a.proveInThreeCommands()
+	a.measure("the rest of the export", limits{}, a.checkTheExport)
+	a.disturbDrills()
 	for range 3 {
 		a.loseTheService()
 	}
 	a.measure("the provider's health check", limits{}, a.letTheProviderFollow)
 	a.loseTheRegion("the loss of a region", limits{outside: lossLimit}, allAtHome())
-	a.drill("a drill in the form overflow", onlyUsersLeave(), "were not moved", "verdict: unproven")
-
-	a.measure("the change to the full form", limits{changeLimit, changeLimit}, func() {
-		a.makeFull(a.namespace)
-		a.awaitAnswers(allAtHome())
-	})
-	a.drill("a drill in the full form", allLeave(), "because no machine reports the connections", "calls succeeded while the traffic was away")
-	a.succeeds("the provider of shop/web was told to leave us-west", "drill report --strict=false --context eu-central")
+	a.succeeds("do not move its calls", "export web --keep-name=overflow -n shop --context us-west")
+	a.drill("a drill in the form overflow", shortDrill, func() { a.awaitAnswers(onlyUsersLeave()) }, "were not moved", "verdict: unproven")
+	a.makeFull(a.namespace)
+	a.drill("a drill with the provider", shortDrill, func() { a.awaitAnswers(allLeave()) }, "verdict: passed")
+	a.succeeds("the provider of shop/web was told to leave us-west", "drill report --context eu-central")
 	a.measure("equal weights", limits{}, func() {
-		a.applyPolicy("weights: [{place: us-west, weight: 1}, {place: eu-central, weight: 1}]")
+		a.applyPolicy(outsideTraffic, "weights: [{place: us-west, weight: 1}, {place: eu-central, weight: 1}]")
 		a.awaitAnswers(allSpread())
 	})
 	a.loseTheRegion("the loss of a region with half of all calls", limits{lossLimit, lossLimit}, allSpread())
 	a.measure("the change back", limits{}, func() {
-		a.applyPolicy("")
-		for _, c := range a.clusters {
-			a.inCluster(c, "set", "selector", "-n", a.namespace, "service", "web", "app=web")
-		}
+		a.applyPolicy(outsideTraffic)
 		a.awaitAnswers(allAtHome())
-		for _, c := range a.clusters {
-			a.inCluster(c, "apply", "-f", shopManifests)
-		}
-		a.awaitAnswers(allAtHome())
+		a.awaitOwnSelector()
 	})
 
 	a.sidecarsKeepMTLS()
 	a.measure("the removal", limits{}, a.remove)
 }
 
-func (a *adoption) keepNames() {
+// proveInThreeCommands plays the first section of the guide. The hold includes the time that the kubelet needs to mount the Secret.
+func (a *adoption) proveInThreeCommands() {
+	a.measure("the export", limits{}, func() {
+		a.succeeds("adds the key", "export --all --keep-name=full -n shop --context us-west --context eu-central")
+		a.applyPolicy()
+	})
+	a.drill("the first drill", "--ramp 10s --hold 2m", func() {
+		a.awaitAnswers(allOverflow())
+		a.succeeds("held", "names --context us-west --context eu-central")
+	}, "verdict: passed", "the real traffic of shop/web left")
+}
+
+func (a *adoption) checkTheExport() {
+	secret, _, _ := strings.Cut(a.sample("adoption.md", "kind: ResolutionPolicy"), "---")
+	a.inCluster(a.central, "apply", "-f", a.writeFile("secret.yaml", secret))
 	for _, c := range a.clusters {
-		a.succeeds("also leads to other clusters", "export --all --keep-name -n shop --context "+c.context)
+		a.succeeds("", "unexport web-metrics -n shop --context "+c.context)
 	}
 	for _, c := range a.clusters {
 		a.until(c, "the import to have both clusters", func(ctx context.Context) error {
@@ -235,18 +250,24 @@ func (a *adoption) istioWouldReach(service string) {
 }
 
 func (a *adoption) letTheProviderFollow() {
-	a.applyPolicy("")
+	a.applyPolicy(outsideTraffic)
 	for _, c := range a.clusters {
 		a.inCluster(c, "apply", "-f", a.writeFile("ingress.yaml", a.sample("adoption.md", "kind: Ingress")))
 	}
-	a.awaitOutput("the outside traffic of shop/web will move", "drill plan --strict=false --evacuate us-west --service shop/web --context us-west")
+	const plan = "drill plan --strict=false --evacuate us-west --service shop/web --context us-west"
+	a.awaitOutput("the outside traffic of shop/web will move", plan)
+	a.apply(a.west, "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {}}}") // nothing enforces it
+	a.succeeds("NetworkPolicy shop/closed in us-west drops", plan)
+	a.kubectl(a.west, "delete", "networkpolicy", "closed")
 	a.awaitAnswers(allAtHome())
 }
 
-// applyPolicy applies the guide's policy with one more line, and with the times of this test.
-func (a *adoption) applyPolicy(line string) {
-	policy := strings.Replace(a.sample("adoption.md", "kind: ResolutionPolicy"), "{}", "{providerDelay: 15s}", 1)
-	a.inCluster(a.central, "apply", "-f", a.writeFile("policy.yaml", policy+"  ramp: 1s\n  "+line+"\n"))
+const outsideTraffic = "outsideTraffic: {providerDelay: 15s}"
+
+// applyPolicy applies the guide's policy with more lines, and with the times of this test.
+func (a *adoption) applyPolicy(lines ...string) {
+	policy := strings.Replace(a.sample("adoption.md", "kind: ResolutionPolicy"), "[1m]", "[6s]", 1)
+	a.inCluster(a.west, "apply", "-f", a.writeFile("drill.yaml", policy+"  ramp: 1s\n  "+strings.Join(lines, "\n  ")+"\n"))
 }
 
 // loseTheRegion drops all packets between us-west and everything else, until the clients have recovered.
@@ -264,18 +285,21 @@ func (a *adoption) loseTheRegion(name string, l limits, before answers) {
 	})
 }
 
-// drill evacuates us-west. The clients must get the answers during it, and the command must print the texts.
-func (a *adoption) drill(name string, during answers, texts ...string) {
+const (
+	startDrill = "drill start --evacuate us-west --service shop/web --return 2s --watch-after 10s "
+	// shortDrill holds for 20 s longer than the range of the load query.
+	shortDrill = "--ramp 2s --hold 30s"
+)
+
+// drill evacuates us-west, and plays something meanwhile. No call may fail, and the command must print the texts.
+func (a *adoption) drill(name, shape string, during func(), texts ...string) {
 	a.measure(name, limits{}, func() {
 		var out string
 		var err error
 		var running sync.WaitGroup
 		defer running.Wait()
-		running.Go(func() {
-			out, err = a.commandLine("drill start --evacuate us-west --service shop/web --ramp 2s --hold 20s --return 2s --watch-after 10s " +
-				"--wait --context us-west")
-		})
-		a.awaitAnswers(during)
+		running.Go(func() { out, err = a.commandLine(startDrill + shape + " --wait --strict=false --context us-west") })
+		during()
 		running.Wait()
 		for _, text := range texts {
 			if err != nil || !strings.Contains(out, text) {
@@ -283,47 +307,26 @@ func (a *adoption) drill(name string, during answers, texts ...string) {
 			}
 		}
 		a.awaitAnswers(allAtHome())
+		a.awaitOwnSelector()
 	})
 }
 
 // makeFull gives the Service web of a namespace the full form in both clusters.
 func (a *adoption) makeFull(namespace string) {
-	for _, c := range a.clusters {
-		manifests, err := a.federator(a.Context(), "export", "web", "--keep-name=full", "--print", "-n", namespace, "--context", c.context)
-		must.OK(a.T, err)
-		a.inCluster(c, "annotate", "-n", namespace, "service", "web", keptname.PodsAnnotation+"=web-pods")
-		a.until(c, "federator to list the own pods too", func(ctx context.Context) error {
-			list, err := c.Core.DiscoveryV1().EndpointSlices(namespace).List(ctx, metav1.ListOptions{LabelSelector: keptname.Label})
-			if err == nil && len(list.Items) == 0 {
-				err = errors.New("it has added no slice")
-			}
-			return err
-		})
-		a.inCluster(c, "apply", "-f", a.writeFile("web.yaml", manifests))
-	}
-	for _, c := range a.clusters {
-		a.inCluster(c, "wait", "-n", namespace, "serviceexport/web", "--for", `jsonpath={.status.conditions[?(@.type=="NameKept")].reason}=Full`)
-	}
+	a.succeeds("adds the key", "export web --keep-name=full --context us-west --context eu-central -n "+namespace)
 }
 
-// remove ends one name in the full form with unexport, and another with uninstall. Afterwards the application is as it was.
+// remove ends one name in the full form with unexport, and another with uninstall, whose evacuation holds it. Afterwards the
+// application is as it was.
 func (a *adoption) remove() {
-	unexport := "unexport web --context eu-central -n " + meshedNamespace
-	a.fails("would stop working", unexport)
-	a.succeeds("", unexport+" --force")
-	a.until(a.central, "the added slices to be deleted", func(ctx context.Context) error {
-		left, err := a.world.Kubectl(ctx, a.central.name, "get", "endpointslices", "-n", meshedNamespace, "-o", "name")
-		if strings.Contains(left, "/web-federator-") {
-			return errors.New(left)
-		}
-		return err
-	})
-	const uninstall = "uninstall --context us-west --from eu-central --drain 1s"
-	if plan := a.succeeds("web."+meshedNamespace+".svc", uninstall+" --dry-run"); strings.Contains(plan, "web.shop.svc") {
+	a.succeeds("no longer exported", "unexport web --context eu-central -n "+meshedNamespace)
+	const uninstall = "uninstall --context us-west --from eu-central --drain 5s"
+	if plan := a.succeeds("", uninstall+" --dry-run"); strings.Contains(plan, "web.shop.svc") {
 		a.Error("the plan lists a name that has its own pods")
 	}
 	a.succeeds("was removed", uninstall+" --yes")
 	a.expectNothingIn(a.west)
+	a.awaitOwnSelector()
 	for _, c := range a.clusters {
 		a.inCluster(c, "diff", "-f", shopManifests)
 	}

@@ -53,6 +53,11 @@ func (r releases) helm(c *cluster, args ...string) (string, error) {
 	return string(out), err
 }
 
+func (r releases) kubectl(c *cluster, args ...string) string {
+	r.Helper()
+	return (&meshed{shop: r.shop}).kubectl(c, args...)
+}
+
 // sync installs or upgrades a cluster's release, and waits for it as Flux does.
 func (r releases) sync(c *cluster, values ...string) {
 	r.Helper()
@@ -149,6 +154,11 @@ func (r releases) upgrade() {
 	}
 	r.checkPasses()
 	r.answered("checkout", map[string]string{"us-west": "eu-central"})
+	r.apply(r.west, "{apiVersion: v1, kind: Service, metadata: {name: old, annotations: {federator.dev/endpoints-from: x}}, spec: {ports: [{port: 80}]}}")
+	if _, err := r.helm(r.west, "upgrade", "federator", root+"/deploy/chart", "--reuse-values"); err == nil || !strings.Contains(err.Error(), "would lose its pods") {
+		r.Errorf("got %v, want a refusal that names the Service", err)
+	}
+	r.kubectl(r.west, "delete", "service", "old")
 	if _, err := r.helm(r.west, "upgrade", "federator", root+"/deploy/chart", "--reuse-values", "--set", "region=other"); err == nil || !strings.Contains(err.Error(), "cannot change") {
 		r.Errorf("got %v, want a refusal to rename the region", err)
 	}
@@ -169,9 +179,20 @@ func (r releases) loseFirstDisk() {
 
 func (r releases) remove() {
 	c := r.central
+	// The replicas leave such a slice behind, because its name has no pods.
+	r.apply(c, "{apiVersion: v1, kind: Service, metadata: {name: kept}, spec: {selector: {app: none}, ports: [{port: 80}]}}")
+	r.apply(c, "{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, endpoints: [], "+
+		"metadata: {name: kept, labels: {kubernetes.io/service-name: kept, federator.dev/kept-name: 'true'}}}")
 	r.says("was removed", "unlink", "--context", c.context, "--from", r.west.context, "--drain", "1s", "--yes")
+	if left := r.kubectl(c, "get", "endpointslices", "-l", "federator.dev/kept-name", "-o", "name"); left != "" {
+		r.Errorf("unlink has left %s", left)
+	}
+	r.kubectl(c, "set", "selector", "service", "kept", "app=none,federator.dev/held=true")
 	_, err := r.helm(c, "uninstall", "federator", "--wait")
 	must.OK(r.T, err)
+	if selector := r.kubectl(c, "get", "service", "kept", "-o", "jsonpath={.spec.selector}"); selector != `{"app":"none"}` {
+		r.Errorf("helm uninstall has left the selector %s", selector)
+	}
 	r.says("needs no change", "dns", "delete", "--context", c.context)
 	for _, name := range []string{"federator-coredns-install", "federator-coredns-delete"} {
 		if _, err := c.Core.RbacV1().RoleBindings("kube-system").Get(r.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {

@@ -171,6 +171,14 @@ func (s *shop) live() {
 	name := s.lists(home, "checkout", 1)
 	slices := home.Core.DiscoveryV1().EndpointSlices(s.namespace)
 
+	s.apply(home, "{apiVersion: v1, kind: Service, metadata: {name: held}, spec: {selector: {app: a, federator.dev/held: x}, ports: [{port: 80}]}}")
+	s.until(home, "a key that was left in a selector to be removed", func(ctx context.Context) error {
+		held, err := home.Core.CoreV1().Services(s.namespace).Get(ctx, "held", metav1.GetOptions{})
+		if err == nil && len(held.Spec.Selector) > 1 {
+			err = fmt.Errorf("found %v", held.Spec.Selector)
+		}
+		return err
+	})
 	s.policy(home, "us-west")
 	s.drill(home, "brief", "us-west")
 	for range 2 { // the second time the Events are counted up

@@ -13,7 +13,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 	{"the Kubernetes clientset", "k8s.io/client-go/kubernetes/scheme", `
 		cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/service deploy docs
 		ingress/kubefeed ingress/provisioner install install/keeping install/probe kube kube/attest kube/exports
-		kube/imports kube/laptop kube/pod kube/podrecovery kube/podsigner kube/podzones mesh/cni mesh/localsource mesh/podpatch
+		kube/imports kube/keptname kube/laptop kube/pod kube/podrecovery kube/podsigner kube/podzones mesh/cni mesh/localsource mesh/podpatch
 		replica replica/admission replica/inpod replica/kubecluster replica/kubesync replica/objectsync
 		signals/health cmd/federator/internal/objects test/stored
 	`},

@@ -38,7 +38,12 @@ func TestKeptNames(t *testing.T) {
 		name string
 		play func(*fixture)
 	}{
-		{"the full form follows an evacuation, and cannot be removed by mistake", fullForm},
+		{"a name is held only during an evacuation, and follows edits", heldAndEdited},
+		{"a deployment tool that removes the key makes a drill unproven", heldAndDeployed},
+		{"a held name is given back when its export is deleted", heldAndUnexported},
+		{"export warns of a NetworkPolicy", behindNetworkPolicy},
+		{"the last replica gives its names back, and the next one after a crash", heldAndStopped},
+		{"the full form of release 0.7 stops an upgrade", borrowedPods},
 		{"a name works where its service never ran", neverRan},
 		{"a whole namespace is exported, and refusals are explained", wholeNamespace},
 		{"an export rule keeps a name in its cluster", deniedByRule},
@@ -110,13 +115,10 @@ func (x *fixture) deployInBoth() (inWest *corev1.Service) {
 	return inWest
 }
 
-// makeFull applies the manifests that the command prints, and returns them.
-func (x *fixture) makeFull(region string) string {
+func (x *fixture) makeFull(region string) {
 	x.Helper()
-	manifests := x.command(region, "export web --keep-name=full --print").OK(x).Out
-	x.kubectl(region, "apply", "-f", x.testbed.Write(x.ns+".yaml", manifests))
+	x.command(region, "export web --keep-name=full").OK(x)
 	x.says(region, "web", "NameKept=True Full")
-	return manifests
 }
 
 func (x *fixture) selected(region, selector string) []discoveryv1.EndpointSlice {
@@ -193,39 +195,14 @@ func overflow(x *fixture) {
 	}
 }
 
-func fullForm(x *fixture) {
-	x.deployInBoth()
-	x.command(west, "export web --keep-name=full").Fails(x, 1, "--print")
-	x.Log(x.makeFull(west))
-	x.leadsTo(west, "web", westPod)
-	x.kubectl(west, "diff", "-f", x.testbed.Dir+"/"+x.ns+".yaml") // fails if there is drift
-	if e := x.selected(west, keptname.Label)[0].Endpoints[0]; e.TargetRef == nil || e.TargetRef.Name != "web-0" || e.TargetRef.Namespace != x.ns {
-		x.Errorf("got %+v, want a reference to the pod", e)
-	}
-
-	replica := x.testbed.Replicas(eu)[0]
-	replica.CLI("evacuate", west, "--for", "10m", "--strict=false").OK(x)
-	x.leadsTo(west, "web", euPod)
-	replica.CLI("evacuate", west, "--stop").OK(x)
-	x.leadsTo(west, "web", westPod)
-	x.overflows()
-	x.setPod(west, westPod, corev1.ConditionTrue)
-
-	x.command(west, "unexport web").Fails(x, 1, "selects no pods")
-	x.command(west, "export web --keep-name=off").Fails(x, 1, "selects no pods")
-	x.kubectl(west, "patch", "service", "web", "--type=json", "-p", `[{"op":"replace","path":"/spec/selector","value":{"app":"web"}}]`)
-	x.says(west, "web", "NameKept=True Overflow")
-	x.selects(west, discoveryv1.LabelServiceName+"=web,!"+keptname.Label, westPod)
-	x.command(west, "export web --keep-name=off").OK(x)
-	x.hasNoKeptSlices(west)
-}
-
 func neverRan(x *fixture) {
 	x.deploy(eu, euPod)
 	x.command(eu, "export web").OK(x)
 	x.imported(west, "web", eu)
-	x.makeFull(west)
+	x.kubectl(west, "apply", "-f", x.testbed.Write(x.ns+".yaml", x.command(west, "export web --keep-name=full --print").OK(x).Out))
+	x.says(west, "web", "NameKept=True Full")
 	x.leadsTo(west, "web", euPod)
+	x.command(west, "unexport web").Fails(x, 1, "selects no pods")
 	x.kubectl(west, "delete", "service", "web")
 	x.hasNoKeptSlices(west)
 }
@@ -298,9 +275,8 @@ func withoutWriter(x *fixture) {
 func withoutReplicas(x *fixture) {
 	x.deployInBoth()
 	x.makeFull(west)
-	x.makeFull(eu)
-	x.leadsTo(west, "web", westPod)
-	x.leadsTo(eu, "web", euPod)
+	x.evacuate(west)
+	x.isHeld(west, euPod)
 	for _, replica := range slices.Concat(x.testbed.Replicas(west), x.testbed.Replicas(eu)) {
 		if replica.Running() {
 			replica.Kill()
@@ -309,12 +285,8 @@ func withoutReplicas(x *fixture) {
 	x.command(eu, "unexport web --force").OK(x)
 	x.hasNoKeptSlices(eu)
 
-	uninstall := []string{"uninstall", "--force", "--context", west, "--kubeconfig", x.testbed.world.Kubeconfig}
-	plan := x.testbed.Run(append(uninstall, "--dry-run")...).OK(x)
-	if text := plan.Out + plan.Err; !strings.Contains(text, "web."+x.ns+".svc (its Service selects no pods)") {
-		x.Errorf("the plan does not list the name:\n%s", text)
-	}
-	x.Log(plan.Out, plan.Err)
-	x.testbed.Run(append(uninstall, "--yes")...).OK(x)
-	x.hasNoKeptSlices(west)
+	stop := x.watchForGaps(west)
+	x.inCluster(west, "uninstall --force --yes").OK(x)
+	x.isGivenBack(west, westPod)
+	stop()
 }

@@ -17,6 +17,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/fleet"
@@ -90,6 +91,14 @@ func (g *grants) ofAgents(t *testing.T) {
 		{object: everywhereRole, verb: "patch", resource: "serviceexports/status", group: "multicluster.x-k8s.io"}, {object: everywhereRole, verb: "patch", resource: "events"},
 	}, g.needToPatch)
 	must.OK(g, west.Clients.Core.DiscoveryV1().EndpointSlices(shop).Delete(t.Context(), name, metav1.DeleteOptions{}))
+
+	g.miss(agent, []privilege{{object: everywhereRole, verb: "patch", resource: "services"}}, func() { // to remove a key that was left
+		_, err := west.Clients.Core.CoreV1().Services(shop).Create(t.Context(), &corev1.Service{
+			ObjectMeta: metav1.ObjectMeta{Name: "held"},
+			Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": "web", keptname.Key: "true"}, Ports: web().Ports},
+		}, metav1.CreateOptions{})
+		must.OK(g, err)
+	})
 
 	leases := func(verbs ...string) []privilege {
 		return g.those(func(one privilege) bool { return one.resource == "leases" && slices.Contains(verbs, one.verb) })

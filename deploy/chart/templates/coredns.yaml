@@ -3,27 +3,10 @@ Jobs that run "federator dns install" and "federator dns delete". Their service 
 permissions are hooks too, so that they exist only while a Job runs. Each Job has its own,
 because older versions of Argo CD recognize a post-delete hook only if it has no other event.
 */}}
-{{- define "federator.corednsHook" }}
-  labels:
-    app.kubernetes.io/name: federator-coredns
-  annotations:
-    helm.sh/hook: {{ .events }}
-    helm.sh/hook-weight: {{ .weight | quote }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-{{- end }}
-
 {{- if .Values.dns.configureCoreDNS }}
-{{- $context := include "federator.cluster" . }}
 {{- range $verb, $events := dict "install" "post-install,post-upgrade,post-rollback" "delete" "post-delete" }}
 {{- $name := print "federator-coredns-" $verb }}
-{{- $hook := include "federator.corednsHook" (dict "events" $events "weight" 0) }}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ $name }}
-  namespace: {{ $.Release.Namespace | quote }}
-  {{- $hook }}
+{{- $hook := include "federator.hook" (dict "app" "federator-coredns" "events" $events "weight" 0) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -127,99 +110,10 @@ subjects:
     name: {{ $name }}
     namespace: {{ $.Release.Namespace | quote }}
 {{- end }}
----
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ $name }}
-  namespace: {{ $.Release.Namespace | quote }}
-  {{- $hook }}
-data:
-  kubeconfig: |
-    apiVersion: v1
-    kind: Config
-    clusters:
-      - name: local
-        cluster:
-          server: https://kubernetes.default.svc
-          certificate-authority: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
-    users:
-      - name: job
-        user:
-          tokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
-    contexts:
-      - name: {{ $context | quote }}
-        context: {cluster: local, user: job}
----
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ $name }}
-  namespace: {{ $.Release.Namespace | quote }}
-  {{- include "federator.corednsHook" (dict "events" $events "weight" 1) }}
-spec:
-  backoffLimit: 3
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/name: federator-coredns
-        istio.io/dataplane-mode: none
-        sidecar.istio.io/inject: "false"
-        {{- with omit (default dict $.Values.podLabels) "istio.io/dataplane-mode" "sidecar.istio.io/inject" }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      annotations:
-        linkerd.io/inject: disabled
-        {{- with omit (default dict $.Values.podAnnotations) "linkerd.io/inject" }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-    spec:
-      restartPolicy: Never
-      serviceAccountName: {{ $name }}
-      {{- range $key, $value := pick $.Values "imagePullSecrets" "nodeSelector" "tolerations" }}
-      {{- with $value }}
-      {{ $key }}:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        {{- if not $.Values.openshift }}
-        runAsUser: 65532
-        runAsGroup: 65532
-        {{- end }}
-        seccompProfile:
-          type: RuntimeDefault
-      containers:
-        - name: federator
-          image: {{ include "federator.image" $ | quote }}
-          imagePullPolicy: {{ $.Values.image.pullPolicy | quote }}
-          args:
-            - dns
-            - {{ $verb }}
-            - --yes
-            - --kubeconfig=/etc/federator/kubeconfig
-            - {{ print "--context=" $context | quote }}
-            - {{ print "--federator-namespace=" $.Release.Namespace | quote }}
-            {{- if eq $verb "install" }}
-            - {{ print "--zone=" (get ($.Values.agentConfig | default dict) "zone" | default "clusterset.local" | trimSuffix ".") | quote }}
-            {{- end }}
-          terminationMessagePolicy: FallbackToLogsOnError
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-            limits: {memory: 256Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
-          volumeMounts:
-            - name: kubeconfig
-              mountPath: /etc/federator
-              readOnly: true
-      volumes:
-        - name: kubeconfig
-          configMap:
-            name: {{ $name }}
+{{- $args := list "dns" $verb "--yes" }}
+{{- if eq $verb "install" }}
+{{- $args = append $args (print "--zone=" (get ($.Values.agentConfig | default dict) "zone" | default "clusterset.local" | trimSuffix ".")) }}
+{{- end }}
+{{- include "federator.hookJob" (dict "root" $ "name" $name "app" "federator-coredns" "events" $events "args" $args) }}
 {{- end }}
 {{- end }}

@@ -21,10 +21,10 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
-  # The derived Services of imports.
+  # The derived Services of imports. patch is for the selector of a name that is kept in the full form.
   - apiGroups: [""]
     resources: [services]
-    verbs: [list, watch, create, update, delete]
+    verbs: [list, watch, create, update, patch, delete]
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [get, list, watch, create, update, delete]

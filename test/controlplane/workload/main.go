@@ -1,6 +1,7 @@
 // Command workload is what pods of the tests run: it serves HTTP on port 8080.
 //
 //	GET  /          the name of the pod (its host name)
+//	GET  /metrics   how often / was requested, for Prometheus
 //	GET  /ready     200, or 503 while it is told to be unready
 //	POST /ready     ?ok=false makes it unready, ?ok=true ready
 //	GET  /fetch     ?url=U fetches U from within the pod, on a connection of its own
@@ -86,7 +87,12 @@ func run(args []string) error {
 func handler(name string) http.Handler {
 	var unready atomic.Bool
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) })
+	var requests atomic.Uint64
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		fmt.Fprint(w, name)
+	})
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "http_requests_total", requests.Load()) })
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
 		if unready.Load() {
 			http.Error(w, "told to be unready", http.StatusServiceUnavailable)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"io"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/cmd/federator/internal/connect"
+	"github.com/federator/federator/internal/api/pb"
 )
 
 // Stdio holds the standard streams of a command.
@@ -29,6 +31,8 @@ type App struct {
 
 	stdinOpened atomic.Bool // standard input can be read only once
 	warnedStale sync.Once   // the warning about a replica that is not up to date is printed once
+	// AmendPlan adds what only Kubernetes knows to the plan of a drill. It is a field, so that the drill commands link no client for it.
+	AmendPlan func(context.Context, *connect.Flags, *pb.PlanDrillResponse)
 }
 
 // New returns an App that reads environment variables with env.

@@ -33,6 +33,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 		a.uninstallCmd(),
 		a.exportCmd(),
 		a.unexportCmd(),
+		a.namesCmd(),
 		a.dnsCmd(),
 	}
 }

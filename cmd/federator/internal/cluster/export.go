@@ -99,8 +99,8 @@ func (a *app) exportCmd() *cobra.Command {
 
 With --keep-name, the Service's ordinary name fails over too, so that its callers need
 no change. It leads to other clusters while too few of its own pods are ready. With
---keep-name=full, drills and evacuations also move its calls. That form needs changes
-to the Service, which --print shows.
+--keep-name=full, drills and evacuations also move its calls. For as long as they do,
+federator adds one key to the Service's selector. Repeat --context for each cluster.
 
 --all and --selector skip the Services of StatefulSets, of pods with volume claims, and
 of kube-system, because another cluster's database has other data. Name such a Service
@@ -112,7 +112,7 @@ clusters. You can create and delete the ServiceExport with kubectl instead.`,
 		Example: `  federator export checkout -n shop --context us-west
   federator export --all --keep-name -n shop --context us-west
   federator export -l tier=web --except admin --keep-name -n shop --context us-west
-  federator export checkout --keep-name=full --print -n shop --context us-west`,
+  federator export checkout --keep-name=full -n shop --context us-west --context eu-central`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), o.within)
 			defer cancel()
@@ -144,10 +144,75 @@ type exported struct {
 	kept     string           // what that means
 }
 
-func (a *app) export(ctx context.Context, o *exportOptions, names []string) error {
-	cluster, err := kubecontext.Cluster(&a.Connection)
+// exportJob is one Service in one cluster.
+type exportJob struct {
+	cluster  *laptop.Cluster
+	firewall *keeping.Firewall
+	// stateful is the Service's entry in the result of [keeping.Stateful].
+	zone, name, stateful string
+	out                  exported
+	// refused says why the name cannot be kept. With --all that is only noted, because most namespaces have such a Service.
+	refused, err error
+}
+
+func (a *app) export(ctx context.Context, o *exportOptions, args []string) error {
+	contexts := a.Connection.Contexts
+	if o.print && len(contexts) > 1 {
+		return usage.Errorf("--print accepts only one --context")
+	}
+	var jobs []*exportJob
+	for _, name := range contexts {
+		more, err := a.exportJobs(ctx, o, name, args)
+		if err != nil {
+			return err
+		}
+		jobs = append(jobs, more...)
+	}
+	if o.form() == catalog.KeptFull {
+		defer a.Progress(keeping.FullFormCosts)
+	}
+	if o.print {
+		return a.printManifests(ctx, o, jobs)
+	}
+	progress, several := a.Progress, o.all || len(contexts) > 1
+	if several {
+		progress = func(string) {}
+	}
+	// The names are kept after all exports, so that each cluster can tell whether its name has somewhere to go.
+	for _, step := range []func(*exportJob) error{
+		func(j *exportJob) error { return j.export(ctx, o, progress) },
+		func(j *exportJob) error { return j.keepName(ctx, o) },
+	} {
+		var group errgroup.Group
+		group.SetLimit(exportsAtOnce)
+		for _, j := range jobs {
+			group.Go(func() error {
+				if j.err == nil {
+					j.err = step(j)
+				}
+				return nil
+			})
+		}
+		_ = group.Wait() // the errors are in the jobs
+	}
+	accepted, failures := []exported{}, []error{}
+	for _, j := range jobs {
+		switch {
+		case j.err == nil:
+			accepted = append(accepted, j.out)
+		case several:
+			failures = append(failures, fmt.Errorf("%s in %s: %w", j.name, j.cluster.Context, j.err))
+		default:
+			failures = append(failures, j.err)
+		}
+	}
+	return errors.Join(a.printExported(accepted, several), errors.Join(failures...))
+}
+
+func (a *app) exportJobs(ctx context.Context, o *exportOptions, contextName string, names []string) (jobs []*exportJob, err error) {
+	cluster, err := kubecontext.Open(&a.Connection, contextName)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var stateful map[string]string
 	if o.all || o.form() != "" {
@@ -158,34 +223,13 @@ func (a *app) export(ctx context.Context, o *exportOptions, names []string) erro
 		names, err = a.selected(ctx, cluster, o, stateful)
 	}
 	if o.all && err != nil {
-		return err
+		return nil, err
 	}
-	if o.print {
-		return a.printManifests(ctx, cluster, o, names, stateful)
+	zone, firewall := install.ZoneOf(ctx, cluster), keeping.ReadFirewall(ctx, cluster, o.namespace)
+	for _, name := range names {
+		jobs = append(jobs, &exportJob{cluster: cluster, firewall: firewall, zone: zone, name: name, stateful: stateful[name]})
 	}
-	zone, progress := install.ZoneOf(ctx, cluster), a.Progress
-	if o.all {
-		progress = func(string) {}
-	}
-	results, failures := make([]exported, len(names)), make([]error, len(names))
-	var group errgroup.Group
-	group.SetLimit(exportsAtOnce)
-	for i, name := range names {
-		group.Go(func() error {
-			results[i], failures[i] = exportOne(ctx, cluster, o, zone, name, stateful[name], progress)
-			return nil
-		})
-	}
-	_ = group.Wait() // the errors are in failures
-	accepted := []exported{}
-	for i, result := range results {
-		if failures[i] == nil {
-			accepted = append(accepted, result)
-		} else if o.all {
-			failures[i] = fmt.Errorf("%s: %w", names[i], failures[i])
-		}
-	}
-	return errors.Join(a.printExported(accepted, o.all), errors.Join(failures...))
+	return jobs, nil
 }
 
 // selected returns the Services for --all, and names those that it skips. --keep-name=off also applies to those, if they are exported.
@@ -211,38 +255,38 @@ func (a *app) selected(ctx context.Context, c *laptop.Cluster, o *exportOptions,
 	return names, nil
 }
 
-// exportOne exports a Service. stateful is its entry in the result of [keeping.Stateful]. With --all, a name that cannot be kept is
-// only noted, because most namespaces have such a Service.
-func exportOne(
-	ctx context.Context, c *laptop.Cluster, o *exportOptions, zone, name, stateful string, progress func(string),
-) (out exported, err error) {
-	var refused error
+func (j *exportJob) export(ctx context.Context, o *exportOptions, progress func(string)) (err error) {
 	switch {
 	case o.form() != "":
-		refused = keeping.Check(ctx, c, o.namespace, name, o.form())
+		j.refused = keeping.Check(ctx, j.cluster, o.namespace, j.name, o.form())
 	case o.keepName == keepNameOff && !o.force:
-		refused = keeping.CheckRemoval(ctx, c, o.namespace, name)
+		j.refused = keeping.CheckRemoval(ctx, j.cluster, o.namespace, j.name)
 	}
-	if refused != nil && !(o.all && errors.As(refused, new(*keeping.Refusal))) {
-		return out, refused
+	if j.refused != nil && !(o.all && errors.As(j.refused, new(*keeping.Refusal))) {
+		return j.refused
 	}
-	out.Exported, err = install.Export(ctx, c, zone, o.namespace, name, progress)
+	j.out.Exported, err = install.Export(ctx, j.cluster, j.zone, o.namespace, j.name, progress)
+	for _, drop := range j.firewall.Drops(ctx, o.namespace, j.name) {
+		j.out.Notes = append(j.out.Notes, drop+"; "+keeping.AdmitOtherClusters)
+	}
+	return err
+}
+
+func (j *exportJob) keepName(ctx context.Context, o *exportOptions) (err error) {
+	out := &j.out
 	switch {
-	case err != nil:
-	case refused != nil:
-		out.Notes = append(out.Notes, refused.Error())
+	case j.refused != nil:
+		out.Notes = append(out.Notes, j.refused.Error())
 	case o.keepName != "":
-		out.KeptName, out.kept, err = keeping.Set(ctx, c, o.namespace, name, o.form(), stateful != "")
+		out.KeptName, out.kept, err = keeping.Set(ctx, j.cluster, o.namespace, j.name, o.form(), j.stateful != "")
 		if err == nil && out.KeptName == "" {
 			out.kept = "the name leads only to its own pods"
-		} else if stateful != "" {
-			out.Notes = append(out.Notes, stateful+", so other clusters must have the same data; --keep-name=off undoes this")
+		} else if j.stateful != "" {
+			out.Notes = append(out.Notes, j.stateful+", so other clusters must have the same data; --keep-name=off undoes this")
 		}
+		out.kept = j.name + "." + o.namespace + ": " + out.kept
 	}
-	if out.kept != "" {
-		out.kept = name + "." + o.namespace + ": " + out.kept
-	}
-	return out, err
+	return err
 }
 
 func (a *app) printExported(all []exported, asList bool) error {
@@ -264,13 +308,13 @@ func (a *app) printExported(all []exported, asList bool) error {
 	return nil
 }
 
-func (a *app) printManifests(ctx context.Context, c *laptop.Cluster, o *exportOptions, names []string, stateful map[string]string) error {
+func (a *app) printManifests(ctx context.Context, o *exportOptions, jobs []*exportJob) error {
 	var objects []map[string]any
-	for _, name := range names {
-		more, err := keeping.Manifests(ctx, c, o.namespace, name, o.form(), o.form() != "" && stateful[name] != "")
+	for _, j := range jobs {
+		more, err := keeping.Manifests(ctx, j.cluster, o.namespace, j.name, o.form(), o.form() != "" && j.stateful != "")
 		if o.all && errors.As(err, new(*keeping.Refusal)) {
 			a.Progress("note: " + err.Error())
-			more, err = keeping.Manifests(ctx, c, o.namespace, name, "", false)
+			more, err = keeping.Manifests(ctx, j.cluster, o.namespace, j.name, "", false)
 		}
 		if err != nil {
 			return err
@@ -279,9 +323,6 @@ func (a *app) printManifests(ctx context.Context, c *laptop.Cluster, o *exportOp
 	}
 	if a.MachineReadable() {
 		return a.PrintData(map[string]any{"apiVersion": "v1", "kind": "List", "items": objects})
-	}
-	if o.form() == catalog.KeptFull {
-		fmt.Fprint(a.Out, keeping.FullFormCosts)
 	}
 	for _, object := range objects {
 		text, err := yaml.Marshal(object)

@@ -129,6 +129,7 @@ func (a *app) drillPlanCmd() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				a.AmendPlan(ctx, &a.Connection, r)
 				return a.showPlan(r, strict)
 			})
 		},

@@ -33,6 +33,7 @@ rules:
   - watch
   - create
   - update
+  - patch
   - delete
 - apiGroups:
   - discovery.k8s.io

@@ -30,7 +30,7 @@ func Connect(ctx context.Context, flags *connect.Flags) (connect.Conn, error) {
 // Cluster opens the cluster of --context, which must be given exactly once.
 func Cluster(flags *connect.Flags) (*laptop.Cluster, error) {
 	if len(flags.Contexts) != 1 {
-		return nil, usage.Errorf("expected one --context, found %d; only check accepts several", len(flags.Contexts))
+		return nil, usage.Errorf("expected one --context, found %d; only check, export and names accept several", len(flags.Contexts))
 	}
 	return Open(flags, flags.Contexts[0])
 }
