@@ -58,8 +58,6 @@ type RenewerState struct {
 	Life time.Duration
 	// RenewAt is when it will be renewed.
 	RenewAt time.Time
-	// LastSuccess is zero if nothing was renewed since the start.
-	LastSuccess time.Time
 	// Failures counts attempts since the last success; LastError is the latest.
 	Failures  int
 	LastError error
@@ -193,7 +191,6 @@ func (r *Renewer) record(err error) {
 		return
 	}
 	r.state.Failures, r.state.LastError = 0, nil
-	r.state.LastSuccess = r.Now()
 	r.Metrics.renewals.WithLabelValues("ok").Inc()
 	r.Logger.Info("certificate renewed", "replica", r.ID.Name, "notAfter", r.Source.NotAfter())
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/api/regionpb"
 	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/podsigner"
@@ -92,10 +93,8 @@ func (u *Unlink) look(ctx context.Context, forPlan bool) (*unlinkState, error) {
 			return state, err
 		}
 	}
-	if state.region == "" {
-		return state, nil // the cluster has no installation, or its API server does not answer, which the state reports
-	}
-	if !forPlan {
+	// The region is unknown if the cluster has no installation, or if its API server does not answer, which the state reports.
+	if state.region == "" || !forPlan {
 		return state, nil
 	}
 	return state, u.queryRegion(ctx, state)
@@ -110,13 +109,15 @@ func (u *Unlink) queryRegion(ctx context.Context, state *unlinkState) error {
 	if state.keepsRegion() {
 		onlyCluster = state.clusterName
 	}
-	if state.clusterName != "" && state.from != state.cluster { // nothing remains after the last cluster
-		var err error
-		if state.heldOnlyHere, err = u.objectsHeldOnlyBy(ctx, state.clusterName); err != nil {
-			return err
-		}
-	}
 	return u.withAgent(ctx, func(agent grpc.ClientConnInterface) error {
+		if state.clusterName != "" && state.from != state.cluster { // nothing remains after the last cluster
+			request := &regionpb.DeleteClusterRequest{Cluster: state.clusterName, DryRun: true, Describe: true}
+			answer, err := regionpb.NewClustersClient(agent).Delete(ctx, request)
+			if err != nil {
+				return err
+			}
+			state.heldOnlyHere = answer.GetLostObjects()
+		}
 		client := pb.NewOperatorClient(agent)
 		err := pages.Each(ctx, &pb.ServicesRequest{Page: &pb.Page{}}, client.Services, func(part *pb.ServicesResponse, _ bool) error {
 			state.servedOnlyHere = append(state.servedOnlyHere, servedOnlyIn(state.region, onlyCluster, part.GetServices())...)

@@ -222,14 +222,3 @@ func (u *Unlink) doForCluster(ctx context.Context, step unlinkStep, state *unlin
 	}
 	return err
 }
-
-// objectsHeldOnlyBy asks which policies and routes go with a cluster.
-func (u *Unlink) objectsHeldOnlyBy(ctx context.Context, cluster string) ([]string, error) {
-	agent, err := u.From.Agent(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer agent.Close()
-	answer, err := regionpb.NewClustersClient(agent).Delete(ctx, &regionpb.DeleteClusterRequest{Cluster: cluster, DryRun: true, Describe: true})
-	return answer.GetLostObjects(), err
-}

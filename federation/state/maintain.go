@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -39,9 +38,6 @@ type VoterHooks struct {
 	// CleanUpAfter is how long a non-voter must be dead before it is removed from the Raft
 	// configuration. It is added again when it returns. 0 means never.
 	CleanUpAfter time.Duration
-	// ProveTimeout bounds one proof (default 10 s), ProveAgain is how long after a
-	// failed proof the next one waits (default 30 s).
-	ProveTimeout, ProveAgain time.Duration
 }
 
 // voterLoop holds the state that the leader keeps between reconciliations of the voters.
@@ -102,8 +98,6 @@ func newVoterLoop(n *Node, hooks VoterHooks) *voterLoop {
 	if hooks.Prove == nil {
 		hooks.Prove = func(context.Context, catalog.Replica) error { return nil }
 	}
-	hooks.ProveTimeout = cmp.Or(hooks.ProveTimeout, 10*time.Second)
-	hooks.ProveAgain = cmp.Or(hooks.ProveAgain, 30*time.Second)
 	return &voterLoop{node: n, hooks: hooks, dead: map[string]time.Time{}, retryProofAt: map[string]time.Time{}}
 }
 
@@ -316,11 +310,14 @@ func (l *voterLoop) act(ctx context.Context, plan Plan, replica catalog.Replica,
 	return nil
 }
 
+// proveTimeout bounds one proof, and proveAgain is how long after a failed proof the next one waits.
+const proveTimeout, proveAgain = 10 * time.Second, 30 * time.Second
+
 func (l *voterLoop) prove(ctx context.Context, id string, replica catalog.Replica) error {
-	ctx, cancel := context.WithTimeout(ctx, l.hooks.ProveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, proveTimeout)
 	defer cancel()
 	if err := l.hooks.Prove(ctx, replica); err != nil {
-		l.retryProofAt[id] = l.node.opts.Clock().Add(l.hooks.ProveAgain)
+		l.retryProofAt[id] = l.node.opts.Clock().Add(proveAgain)
 		return fmt.Errorf("replica %s cannot become a voter, because it did not prove that it can unseal the region's secrets: %w", replica.Name, err)
 	}
 	return nil

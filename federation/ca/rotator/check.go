@@ -136,10 +136,9 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 		}
 		return p, rotation.Why(w.GetWhy()) == rotation.Silent
 	}
-	const meanwhile = "the old key stays in use meanwhile"
 	switch rotation.Why(w.GetWhy()) {
 	case rotation.Silent: // a region or a replica does not answer
-		p.Action = seeRotation + "start it, or check the network; " + meanwhile + ". To continue without it, run " +
+		p.Action = seeRotation + "start it, or check the network; the old key stays in use meanwhile. To continue without it, run " +
 			a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
 		if a.awaitsOwnKey(w) {
 			p.Action = ownKeyAdvice(w)

@@ -1,15 +1,10 @@
 package cluster
 
 import (
-	"context"
-
 	"github.com/spf13/pflag"
 
-	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/install"
-	"github.com/federator/federator/install/components"
-	"github.com/federator/federator/kube/laptop"
 )
 
 func ingressFlags(f *pflag.FlagSet, wanted *ingress.Installation) {
@@ -21,12 +16,8 @@ func ingressFlags(f *pflag.FlagSet, wanted *ingress.Installation) {
 
 // withInstalledIngress fills in the installed value of each omitted flag, so that running install again keeps the settings.
 func withInstalledIngress(wanted, installed ingress.Installation, passed func(flag string) bool) ingress.Installation {
-	if !passed("ingress") {
-		wanted.Enabled = installed.Enabled
-	}
-	if wanted.Enabled && !passed("ingress-envoy-image") {
-		wanted.EnvoyImage = installed.EnvoyImage
-	}
+	setIf(!passed("ingress"), &wanted.Enabled, installed.Enabled)
+	setIf(wanted.Enabled && !passed("ingress-envoy-image"), &wanted.EnvoyImage, installed.EnvoyImage)
 	return wanted
 }
 
@@ -39,15 +30,4 @@ func ingressPurposes(wanted, installed ingress.Installation) []install.Purpose {
 		return []install.Purpose{install.ToRemoveIngress}
 	}
 	return nil
-}
-
-// unchangedIngress returns the installed settings for join, which cannot change them. It fails if a passed flag differs.
-func unchangedIngress(ctx context.Context, c *laptop.Cluster, wanted ingress.Installation,
-	passed func(string) bool) (ingress.Installation, error) {
-	installed, err := components.Ingress(ctx, c.Core, c.Namespace)
-	if err == nil && withInstalledIngress(wanted, installed, passed) != installed {
-		err = usage.Errorf("%s is installed with other settings for ingress, and join cannot change them; pass these flags to %s",
-			c.Context, install.Command(c, "install", ""))
-	}
-	return installed, err
 }

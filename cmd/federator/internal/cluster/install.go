@@ -247,19 +247,13 @@ func withInstalledDefaults(v deploy.Values, facts *install.Facts, passed func(fl
 		"region": {&v.Region, facts.Region}, "cluster": {&v.Cluster, facts.Cluster}, "image": {&v.Image, facts.Image},
 		"expose": {&v.Expose, facts.Expose}, "storage-class": {&v.StorageClass, facts.StorageClass},
 	} {
-		if !passed(flag) && field.installed != "" {
-			*field.value = field.installed
-		}
+		setIf(!passed(flag) && field.installed != "", field.value, field.installed)
 	}
 	if !passed("replicas") {
 		v.Replicas, v.Paused = facts.Replicas, facts.Replicas == 0 // Replicas 0 alone would mean the default
 	}
-	if !passed("ephemeral") {
-		v.Ephemeral = facts.Ephemeral
-	}
-	if !passed("service-monitor") {
-		v.ServiceMonitor = facts.Monitored
-	}
+	setIf(!passed("ephemeral"), &v.Ephemeral, facts.Ephemeral)
+	setIf(!passed("service-monitor"), &v.ServiceMonitor, facts.Monitored)
 	return withInstalledNetwork(v, facts, passed)
 }
 

@@ -135,13 +135,7 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 		values.OpenShift = installed.OpenShift(ctx, task.Cluster.Core, task.Cluster.Namespace)
 	}
 	if existing.Installed {
-		if values.Sidecars, err = unchangedSidecars(ctx, task.Cluster, values.Sidecars, passed); err != nil {
-			return err
-		}
-		if values.Ingress, err = unchangedIngress(ctx, task.Cluster, values.Ingress, passed); err != nil {
-			return err
-		}
-		if values.Egress, err = unchangedEgress(ctx, task.Cluster, values.Egress, passed); err != nil {
+		if err := keepComponents(ctx, task.Cluster, &values, passed); err != nil {
 			return err
 		}
 	} else if member.Installed {
@@ -192,9 +186,7 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 
 // withDefaultsOfMember fills in omitted flags with the images, exposure and network of member, the cluster of --to.
 func withDefaultsOfMember(v deploy.Values, member *install.Facts, passed func(flag string) bool) deploy.Values {
-	if !passed("image") {
-		v.Image = cmp.Or(member.Image, v.Image)
-	}
+	setIf(!passed("image") && member.Image != "", &v.Image, member.Image)
 	if !passed("expose") && v.Network != "" {
 		v.Expose = "shared-loadbalancer"
 	} else if !passed("expose") {

@@ -42,9 +42,7 @@ func withInstalledNetwork(v deploy.Values, installed *install.Facts, passed func
 	if !passed("gateway-replicas") {
 		v.GatewayReplicas, v.NoGateway = installed.GatewayReplicas, installed.NoGateway
 	}
-	if !passed("gateway-image") && !v.NoGateway {
-		v.GatewayImage = installed.GatewayImage
-	}
+	setIf(!passed("gateway-image") && !v.NoGateway, &v.GatewayImage, installed.GatewayImage)
 	return v
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/install"
 	"github.com/federator/federator/install/components"
 	"github.com/federator/federator/kube/installed"
@@ -28,28 +27,14 @@ func sidecarFlags(f *pflag.FlagSet, s *inject.Installation) {
 
 // withInstalledSidecars fills in the installed value of each omitted flag, so that running install again keeps the settings.
 func withInstalledSidecars(wanted, installed inject.Installation, passed func(flag string) bool) inject.Installation {
-	if !passed("sidecars") {
-		wanted.Enabled = installed.Enabled
-	}
-	if wanted.Enabled && !passed("sidecar-capture") {
-		wanted.Capture = installed.Capture
-	}
-	if wanted.Enabled && !passed("sidecar-envoy-image") {
-		wanted.EnvoyImage = installed.EnvoyImage
-	}
-	if wanted.Enabled && !passed("sidecar-webhook-host-network") {
-		wanted.HostNetwork = installed.HostNetwork
-	}
+	setIf(!passed("sidecars"), &wanted.Enabled, installed.Enabled)
+	setIf(wanted.Enabled && !passed("sidecar-capture"), &wanted.Capture, installed.Capture)
+	setIf(wanted.Enabled && !passed("sidecar-envoy-image"), &wanted.EnvoyImage, installed.EnvoyImage)
+	setIf(wanted.Enabled && !passed("sidecar-webhook-host-network"), &wanted.HostNetwork, installed.HostNetwork)
 	// The port is not kept if HostNetwork changes. For example, a pod can use 10250, but on the host the kubelet has it.
-	if wanted.Enabled && !passed("sidecar-webhook-port") && wanted.HostNetwork == installed.HostNetwork {
-		wanted.WebhookPort = installed.WebhookPort
-	}
-	if wanted.UsesCNI() && !passed("cni-config-dir") {
-		wanted.CNIConfigDir = installed.CNIConfigDir
-	}
-	if wanted.UsesCNI() && !passed("cni-binary-dir") {
-		wanted.CNIBinaryDir = installed.CNIBinaryDir
-	}
+	setIf(wanted.Enabled && !passed("sidecar-webhook-port") && wanted.HostNetwork == installed.HostNetwork, &wanted.WebhookPort, installed.WebhookPort)
+	setIf(wanted.UsesCNI() && !passed("cni-config-dir"), &wanted.CNIConfigDir, installed.CNIConfigDir)
+	setIf(wanted.UsesCNI() && !passed("cni-binary-dir"), &wanted.CNIBinaryDir, installed.CNIBinaryDir)
 	return wanted
 }
 
@@ -85,15 +70,4 @@ func inspectBeforeInstall(ctx context.Context, c *laptop.Cluster, flags *install
 		purposes = append(purposes, install.ToInstallGateway)
 	}
 	return install.Look(ctx, c, purposes...), cmp.Or(sidecarsErr, ingressErr, egressErr)
-}
-
-// unchangedSidecars returns the installed settings for join, which cannot change them. It fails if a passed flag differs.
-func unchangedSidecars(ctx context.Context, c *laptop.Cluster, wanted inject.Installation,
-	passed func(string) bool) (inject.Installation, error) {
-	current, err := components.Sidecars(ctx, c.Core, c.Namespace)
-	if err == nil && withInstalledSidecars(wanted, current, passed) != current {
-		err = usage.Errorf("%s is installed with other settings for sidecars, and join cannot change them; pass these flags to %s",
-			c.Context, install.Command(c, "install", ""))
-	}
-	return current, err
 }
