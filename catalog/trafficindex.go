@@ -144,8 +144,9 @@ func (c *Catalog) TrafficStatusesOf(name ServiceName) []traffic.Status {
 
 // TrafficStatuses returns the statuses of the routes and traffic policies, ordered by origin and reference. A policy's reference
 // to a route has one status for each parent of the route. A watch reports their changes as changes of the conditions or of
-// services.
-func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
+// services. With paths, it returns only those of the objects with such a NAMESPACE/NAME.
+func (c *Catalog) TrafficStatuses(paths ...string) (all []traffic.Status) {
+	isWanted := func(o traffic.Origin) bool { return len(paths) == 0 || slices.Contains(paths, o.Path()) }
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	type reference struct {
@@ -155,12 +156,17 @@ func (c *Catalog) TrafficStatuses() (all []traffic.Status) {
 	hasStatus := map[reference]bool{}
 	for _, statuses := range c.composer.traffic.statuses {
 		for _, s := range statuses {
-			all = append(all, s)
-			hasStatus[reference{s.Origin, s.Ref}] = true
+			if isWanted(s.Origin) {
+				all = append(all, s)
+				hasStatus[reference{s.Origin, s.Ref}] = true
+			}
 		}
 	}
 	// The statuses above are stored by service. Add those of objects and references that lead to no service.
 	for _, o := range c.composer.traffic.decoded {
+		if !isWanted(o.Origin) {
+			continue
+		}
 		if o.Invalid != "" && len(o.Subjects())+len(o.MissingTargets()) == 0 {
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})
 		}

@@ -124,7 +124,10 @@ func useBlockStyle(n *yaml.Node) error {
 		if strings.ContainsFunc(n.Value, unusual) || strings.TrimLeft(n.Value, " \n") != n.Value {
 			return nil
 		}
-		return n.Encode(n.Value)
+		// Only Encode quotes what YAML 1.1 reads as a boolean or a number, such as "off" and "1:20". It is too slow for the rest.
+		if len(n.Value) <= len("off") || strings.ContainsAny(n.Value, ":\n") {
+			return n.Encode(n.Value)
+		}
 	}
 	n.Style = 0
 	for _, child := range n.Content {

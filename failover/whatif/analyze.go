@@ -128,6 +128,7 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 		}
 	}
 	out.ServicesDown = uint32(len(down))
+	needed := w.neededBy(only)
 	for _, lost := range outages {
 		if w.isAbandoned() {
 			break
@@ -135,7 +136,7 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 		loss := w.describe(lost, services)
 		loss.AlreadyDown = loss.AlreadyDown || len(down) > 0 && !anyWorks
 		w.addTraffic(loss, lost, traffic)
-		for _, b := range w.Breaks(lost) {
+		for _, b := range needed.Breaks(lost) {
 			if selection.Concerns(b.Service) {
 				addBreak(loss, b)
 			}

@@ -126,6 +126,30 @@ func OnlyIn(s *catalog.Service, c *catalog.Conditions, place catalog.Scope) bool
 	return f.inside && len(f.remaining) == 0
 }
 
+// neededBy returns the world with only the services whose failure can break one service, or the whole world for no name.
+func (w World) neededBy(name catalog.ServiceName) World {
+	if name == (catalog.ServiceName{}) {
+		return w
+	}
+	callees := map[catalog.ServiceName][]catalog.ServiceName{}
+	for _, e := range w.Graph.Edges {
+		callees[e.From] = append(callees[e.From], e.To)
+	}
+	queue := []catalog.ServiceName{name}
+	for _, g := range w.Graph.Gateways {
+		queue = append(queue, g.Service)
+	}
+	needed := map[catalog.ServiceName]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if !needed[queue[0]] {
+			needed[queue[0]] = true
+			queue = append(queue, callees[queue[0]]...)
+		}
+	}
+	w.Services = slices.DeleteFunc(slices.Clone(w.Services), func(s *catalog.Service) bool { return !needed[s.Name] })
+	return w
+}
+
 // Breaks returns the services and workloads that would stop working in an outage, ordered by name. It assumes that a
 // service needs everything that it calls.
 func (w *World) Breaks(lost Outage) []Break {

@@ -263,6 +263,13 @@ func TestBreaksFollowsTheCallGraph(t *testing.T) {
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}
+			for _, b := range w.Breaks(Outage{c.place}) {
+				needed := w.neededBy(b.Service)
+				isSame := func(other Break) bool { return other.Service == b.Service && other.Reason() == b.Reason() }
+				if !slices.ContainsFunc(needed.Breaks(Outage{c.place}), isSame) {
+					t.Errorf("%s alone: expected it to break because %s", b.Service, b.Reason())
+				}
+			}
 		})
 	}
 }

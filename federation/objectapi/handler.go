@@ -43,7 +43,7 @@ type Handler struct {
 	// List returns the objects of the kind in a stable order.
 	List func(*Store, *kinds.Kind, Stored) []Listed
 	// Statuses adds what became of them.
-	Statuses func(*Store, *kinds.Kind, Statuses)
+	Statuses func(*Store, *Listing)
 	// StartsWork is true if Apply does more than write records. It runs again after the other kinds are committed.
 	StartsWork bool
 	// InTurn gives Apply one object at a time, and a catalog that has the objects before it.
@@ -204,10 +204,21 @@ type Stored struct {
 	Sets    []*catalog.EndpointSet
 }
 
-func (s *Store) stored(objects []*catalog.Object) Stored {
+// stored returns what the objects of a kind are listed from.
+func (s *Store) stored(k *kinds.Kind, objects []*catalog.Object) Stored {
 	out := Stored{Objects: objects}
-	s.Raft.Read(func(st *state.State) { out.Sets = st.Sets() })
+	if k.PerCluster {
+		s.Raft.Read(func(st *state.State) { out.Sets = st.Sets() })
+	}
 	return out
+}
+
+// storedAs returns the stored kinds that a listing needs, or nil for all.
+func (h Handler) storedAs(k *kinds.Kind) []catalog.ObjectKind {
+	if !h.byKey && !k.PerCluster {
+		return nil
+	}
+	return []catalog.ObjectKind{k.StoredAs, k.Kubernetes.CopiedAs}
 }
 
 // ID identifies an object among those of its kind.
@@ -251,7 +262,9 @@ func ListConverted(convert func(*catalog.Object) any) func(*Store, *kinds.Kind, 
 }
 
 // all lists every stored object of the batch's kind.
-func (b changeBatch) all(s *Store) []Listed { return b.handler.List(s, b.kind, s.stored(s.All())) }
+func (b changeBatch) all(s *Store) []Listed {
+	return b.handler.List(s, b.kind, s.stored(b.kind, s.All()))
+}
 
 // current returns as much of the state as the batch is compared with. For most kinds, that does not grow with the
 // number of other objects.
@@ -260,7 +273,7 @@ func (b changeBatch) current(s *Store) (out Stored) {
 		return Stored{Sets: b.currentSets(s)}
 	}
 	if !b.handler.byKey {
-		return s.stored(s.All())
+		return Stored{Objects: s.All()}
 	}
 	for _, c := range b.changes {
 		if best := s.winner(c.Key()); best != nil {

@@ -60,7 +60,7 @@ func (s *Store) versions(key catalog.ObjectKey) (all []*catalog.Object) {
 
 // noHistory returns the error for an object of which no version is stored.
 func (o *Service) noHistory(k *kinds.Kind, name string) error {
-	all := o.listing(k, o.Store().All(), true).Objects
+	all := o.listing(&Listing{Kind: k, FromClusters: true}, o.Store().All()).Objects
 	i := slices.IndexFunc(all, func(l Listed) bool { return l.Name == name })
 	switch {
 	case i < 0:

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
@@ -20,6 +22,8 @@ import (
 // Listing is what "federator get" shows of a kind.
 type Listing struct {
 	Kind *kinds.Kind
+	// Names has the only name that is asked for, if any. The listing may then lack the other objects.
+	Names []string
 	// FromClusters is true if Objects includes those of Kubernetes clusters.
 	FromClusters bool
 	Objects      []Listed
@@ -54,16 +58,15 @@ func (o *Service) List(ctx context.Context, r *kindspb.ListRequest) (*kindspb.Li
 			return nil, err
 		}
 	}
-	objects, err := o.Store().AllAs(ctx, r.GetConsistent())
+	all, err := o.listingFor(ctx, k, r)
 	if err != nil {
 		return nil, err
 	}
-	all := o.listing(k, objects, r.GetFromClusters())
 	matching := slices.DeleteFunc(slices.Clone(all.Objects), func(l Listed) bool {
 		return wanted.Name != "" && l.Name != wanted.Name || wanted.Cluster != "" && l.Cluster != wanted.Cluster
 	})
 	if wanted.Name != "" && len(matching) == 0 {
-		return nil, objectNotFound(k, wanted, all.Objects)
+		return nil, objectNotFound(k, wanted, o.listing(&Listing{Kind: k, FromClusters: r.GetFromClusters()}, o.Store().All()).Objects)
 	}
 	cursor := func(l Listed) string { return l.Cluster + " " + l.Name }
 	page, next, err := Page(&pb.Page{After: r.GetAfter()}, matching, cursor, func(l Listed) *kindspb.Object {
@@ -73,7 +76,35 @@ func (o *Service) List(ctx context.Context, r *kindspb.ListRequest) (*kindspb.Li
 		}
 		return out
 	})
+	if next != "" {
+		following := proto.CloneOf(r)
+		following.After = next
+		o.unfinished.Store(&unfinishedListing{all, following, o.Store().Now()})
+	}
 	return &kindspb.ListResponse{Objects: page, NextPage: next}, err
+}
+
+// unfinishedListing keeps the last listing for its next page, so that a long one is not computed for each page again.
+type unfinishedListing struct {
+	*Listing
+	next *kindspb.ListRequest
+	at   time.Time
+}
+
+func (o *Service) listingFor(ctx context.Context, k *kinds.Kind, r *kindspb.ListRequest) (*Listing, error) {
+	last := o.unfinished.Swap(nil)
+	if last != nil && proto.Equal(last.next, r) && !r.GetConsistent() && o.Store().Now().Sub(last.at) < 10*time.Second {
+		return last.Listing, nil
+	}
+	objects, err := o.Store().AllAs(ctx, r.GetConsistent(), o.handlerOf(k).storedAs(k)...)
+	if err != nil {
+		return nil, err
+	}
+	l := &Listing{Kind: k, FromClusters: r.GetFromClusters()}
+	if r.GetName() != "" {
+		l.Names = []string{r.GetName()}
+	}
+	return o.listing(l, objects), nil
 }
 
 func revisionOf(o *catalog.Object) *kindspb.Revision {
@@ -81,14 +112,21 @@ func revisionOf(o *catalog.Object) *kindspb.Revision {
 	return &kindspb.Revision{Generation: m.GetGeneration(), Written: m.GetWritten(), Region: m.GetRegion(), Actor: m.GetActor()}
 }
 
-func (o *Service) listing(k *kinds.Kind, objects []*catalog.Object, fromClusters bool) *Listing {
-	h := o.handlerOf(k)
-	l := &Listing{Kind: k, FromClusters: fromClusters, Objects: h.List(o.Store(), k, o.Store().stored(objects)), Statuses: Statuses{}}
-	if fromClusters && h.byKey { // the copies of other kinds are not in the form of their specs
-		l.Objects = append(l.Objects, listFromClusters(k, objects)...)
+// listing completes a listing with its objects and their statuses.
+func (o *Service) listing(l *Listing, objects []*catalog.Object) *Listing {
+	h := o.handlerOf(l.Kind)
+	from := o.Store().stored(l.Kind, objects)
+	for _, name := range l.Names {
+		from.Sets = slices.DeleteFunc(from.Sets, func(set *catalog.EndpointSet) bool { return set.Service.String() != name })
+		from.Objects = slices.DeleteFunc(from.Objects, func(o *catalog.Object) bool { return h.byKey && !strings.HasSuffix(o.Name, name) })
+	}
+	l.Objects = h.List(o.Store(), l.Kind, from)
+	l.Statuses = Statuses{}
+	if l.FromClusters && h.byKey { // the copies of other kinds are not in the form of their specs
+		l.Objects = append(l.Objects, listFromClusters(l.Kind, from.Objects)...)
 	}
 	if h.Statuses != nil {
-		h.Statuses(o.Store(), k, l.Statuses)
+		h.Statuses(o.Store(), l)
 	}
 	for _, f := range o.Features {
 		if f.Listed != nil {

@@ -67,15 +67,15 @@ func NameOf(o *catalog.Object) string { return o.Name }
 // Raft state with every write that was acknowledged before the call. That leaves out writes of other
 // regions that this region has not adopted yet, because each replica receives those at a different
 // time.
-func (s *Store) AllAs(ctx context.Context, consistent bool) ([]*catalog.Object, error) {
+func (s *Store) AllAs(ctx context.Context, consistent bool, kinds ...catalog.ObjectKind) ([]*catalog.Object, error) {
 	if !consistent {
-		return s.All(), nil
+		return s.All(kinds...), nil
 	}
 	if err := s.Proposer.CatchUp(ctx); err != nil {
 		return nil, apierror.Refused(err)
 	}
 	var agreed []*catalog.Object
-	s.Raft.Read(func(st *state.State) { agreed = st.Objects() })
+	s.Raft.Read(func(st *state.State) { agreed = st.Objects(kinds...) })
 	return agreed, nil
 }
 

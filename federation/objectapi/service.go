@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"google.golang.org/grpc/status"
 
@@ -27,6 +28,8 @@ type Service struct {
 	Features []Feature
 	// RequireRole returns an error unless the caller has the role.
 	RequireRole func(context.Context, catalog.Role) error
+
+	unfinished atomic.Pointer[unfinishedListing]
 }
 
 // changeBatch holds the changes of one kind.

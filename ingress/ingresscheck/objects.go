@@ -29,8 +29,8 @@ func (g *Gateways) Objects() objectapi.Feature {
 
 // TrafficStatuses returns those of the catalog, which knows only the routes of services. It leaves out the references
 // of policies to Gateways, and to routes that only Gateways have. g may be nil.
-func (g *Gateways) TrafficStatuses(c *catalog.Catalog) []traffic.Status {
-	return slices.DeleteFunc(c.TrafficStatuses(), func(status traffic.Status) bool {
+func (g *Gateways) TrafficStatuses(c *catalog.Catalog, paths ...string) []traffic.Status {
+	return slices.DeleteFunc(c.TrafficStatuses(paths...), func(status traffic.Status) bool {
 		return g != nil && status.Acceptance.Reason == traffic.TargetNotFound && g.Store.Judges(status.Origin, status.Ref)
 	})
 }

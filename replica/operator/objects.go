@@ -21,7 +21,7 @@ import (
 // error unless the caller has the role.
 func (s *Server) Objects(registry kinds.Registry, requireRole func(context.Context, catalog.Role) error) kindspb.ObjectsServer {
 	policies := policycheck.Objects{
-		TrafficStatuses: func() []traffic.Status { return s.Ingress.TrafficStatuses(s.Catalog) },
+		TrafficStatuses: func(paths ...string) []traffic.Status { return s.Ingress.TrafficStatuses(s.Catalog, paths...) },
 		Directory:       s.Sidecars.Directory,
 		XDSClients:      s.xdsClients,
 	}

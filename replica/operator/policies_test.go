@@ -48,8 +48,9 @@ func TestListHasThePoliciesOfClusters(t *testing.T) {
 	}, time.Now()))
 	var all []*kindspb.Object
 	request := &kindspb.ListRequest{Kind: kinds.KindResolutionPolicy, FromClusters: true}
+	objects := f.objects()
 	for more := true; more; more = request.GetAfter() != "" {
-		page, err := f.objects().List(f.localContext(), request)
+		page, err := objects.List(f.localContext(), request)
 		must.OK(f.t, err)
 		if size := proto.Size(page); size > 2*objectapi.MaxPageBytes {
 			t.Errorf("a page has %d bytes", size)

@@ -18,7 +18,6 @@ import (
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
-	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kinds/egress"
 	"github.com/federator/federator/kinds/egress/gateway"
 )
@@ -143,10 +142,10 @@ func checkStrictByDefault(servers *serverport.Federation, s *catalog.Service) (o
 
 // defaultsHandler returns that of both kinds.
 func (o Objects) defaultsHandler() objectapi.Handler {
-	statuses := func(s *objectapi.Store, k *kinds.Kind, all objectapi.Statuses) {
+	statuses := func(s *objectapi.Store, l *objectapi.Listing) {
 		for _, status := range defaultStatuses(s.Catalog.Conditions()) {
-			if string(status.Origin.Kind) == k.Name {
-				all.Add(status.Origin, status.Acceptance.Reason, problemsOf(status))
+			if string(status.Origin.Kind) == l.Kind.Name {
+				l.Statuses.Add(status.Origin, status.Acceptance.Reason, problemsOf(status))
 			}
 		}
 	}

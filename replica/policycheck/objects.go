@@ -21,7 +21,7 @@ import (
 // Objects has what "federator apply" and "get" need to judge routes and policies.
 type Objects struct {
 	// TrafficStatuses returns the verdicts on routes and on the policies of their traffic.
-	TrafficStatuses func() []traffic.Status
+	TrafficStatuses func(paths ...string) []traffic.Status
 	// Directory returns what the sidecars of the own cluster know, or nil.
 	Directory func() sidecar.Directory
 	// XDSClients asks all replicas of the region for their clients.
@@ -43,10 +43,10 @@ func (o Objects) Feature() objectapi.Feature {
 	return objectapi.Feature{Handlers: handlers, Applied: o.addWarnings, Listed: listed}
 }
 
-func (o Objects) accessStatuses(s *objectapi.Store, _ *kinds.Kind, all objectapi.Statuses) {
+func (o Objects) accessStatuses(s *objectapi.Store, l *objectapi.Listing) {
 	for _, status := range sidecar.AccessStatuses(s.Catalog, o.Directory(), s.Self.Cluster, s.TrustDomain) {
 		if status.Origin.Kind == access.AccessPolicy {
-			all.Add(status.Origin, status.Acceptance.Reason, problemsOf(status))
+			l.Statuses.Add(status.Origin, status.Acceptance.Reason, problemsOf(status))
 		}
 	}
 }
@@ -61,10 +61,10 @@ func problemsOf(status access.Status) (problems []string) {
 	return problems
 }
 
-func (o Objects) trafficStatuses(_ *objectapi.Store, k *kinds.Kind, all objectapi.Statuses) {
-	for _, status := range o.TrafficStatuses() {
-		if string(status.Origin.Kind) == k.Name {
-			all.Add(status.Origin, status.Acceptance.Reason, status.Problems())
+func (o Objects) trafficStatuses(_ *objectapi.Store, l *objectapi.Listing) {
+	for _, status := range o.TrafficStatuses(l.Names...) {
+		if string(status.Origin.Kind) == l.Kind.Name {
+			l.Statuses.Add(status.Origin, status.Acceptance.Reason, status.Problems())
 		}
 	}
 }
@@ -97,7 +97,7 @@ func (o Objects) addWarnings(ctx context.Context, outcome objectapi.Outcome) {
 		}
 		if statuses[c.Kind] == nil {
 			statuses[c.Kind] = objectapi.Statuses{}
-			o.trafficStatuses(s, c.Kind, statuses[c.Kind])
+			o.trafficStatuses(s, &objectapi.Listing{Kind: c.Kind, Statuses: statuses[c.Kind]})
 			markExpiredFaults(s, c.Kind, statuses[c.Kind])
 		}
 		problems := statuses[c.Kind][objectapi.ID{Name: c.Name}].GetProblems()

@@ -13,6 +13,8 @@ import (
 type Services struct {
 	Count     int
 	Endpoints int // of each service
+	// OnLoopback moves the addresses to 127.0.0.0/8. A second region needs that, because it probes them if the first is slow.
+	OnLoopback bool
 
 	edits map[int]int // how often each service was edited
 }
@@ -37,10 +39,14 @@ func (s *Services) Edit(i int) {
 
 // Addresses returns the current addresses of service i.
 func (s *Services) Addresses(i int) []string {
+	network := byte(10)
+	if s.OnLoopback {
+		network = 127
+	}
 	addresses := make([]string, s.Endpoints)
 	for j := range addresses {
 		n := (s.edits[i]*s.Count+i)*s.Endpoints + j + 1 // only the low 24 bits are used
-		addresses[j] = netip.AddrFrom4([4]byte{10, byte(n >> 16), byte(n >> 8), byte(n)}).String()
+		addresses[j] = netip.AddrFrom4([4]byte{network, byte(n >> 16), byte(n >> 8), byte(n)}).String()
 	}
 	return addresses
 }

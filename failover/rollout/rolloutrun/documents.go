@@ -16,7 +16,6 @@ import (
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/kindspb"
-	"github.com/federator/federator/kinds"
 )
 
 // Objects returns the handlers of the kinds Rollout and ActiveBackend.
@@ -155,11 +154,11 @@ func storeEndedRollout(ctx context.Context, s *objectapi.Store, c *objectapi.Cha
 }
 
 // rolloutStatuses adds the state of the rollout that each document declares.
-func rolloutStatuses(s *objectapi.Store, k *kinds.Kind, all objectapi.Statuses) {
-	for _, o := range s.Living(k.StoredAs) {
+func rolloutStatuses(s *objectapi.Store, l *objectapi.Listing) {
+	for _, o := range s.Living(l.Kind.StoredAs) {
 		var spec canary.Spec
 		if json.Unmarshal(o.Spec, &spec) == nil {
-			all[objectapi.ID{Name: o.Name}] = rolloutStatus(s.Catalog, o.Name, spec)
+			l.Statuses[objectapi.ID{Name: o.Name}] = rolloutStatus(s.Catalog, o.Name, spec)
 		}
 	}
 }

@@ -1,0 +1,291 @@
+//go:build e2e
+
+package performance
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/federator/federator/test/support/requests"
+)
+
+// size is that of a federation of two regions. Each service has five endpoints in each region.
+type size struct {
+	name                       string
+	services, objects, deleted int
+}
+
+// BenchmarkCommands times the reading commands, the commands that change or save objects, and the first answer of each view of
+// the web page. Beside the time it reports the CPU time of the replica and of the command, which vary less, and the size of the output.
+//
+//	go test -tags e2e -run '^$' -bench 'Commands/middle' -benchtime 5x ./test/performance
+func BenchmarkCommands(b *testing.B) {
+	sizes := []size{
+		{name: "small", services: 50, objects: 50},
+		{name: "middle", services: 5_000, objects: 5_000, deleted: 2_000},
+		{name: "large", services: 50_000, objects: 39_000, deleted: 20_000}, // the limit is 40,000 objects
+	}
+	if testing.Short() {
+		sizes = sizes[:1]
+	}
+	for _, s := range sizes {
+		b.Run(s.name, func(b *testing.B) {
+			a := startFederation(b, s)
+			for _, command := range readingCommands {
+				b.Run(benchName(command), func(b *testing.B) { a.timeCommands(b, a.asking(command)) })
+			}
+			a.timeChanges(b)
+			a.timeBackup(b)
+			a.timeViews(b)
+		})
+	}
+}
+
+// one is the service that the commands ask about. It has a policy and a route.
+const one = "team-000/app-00000"
+
+var readingCommands = []string{
+	"version", "status", "members", "region list", "check", "audit", "ca status", "keyring status", "token list", "operator list",
+	"trust-domain list", "mtls list", "xds clients", "top", "top --lookups", "top --connections", "failback", "evacuate",
+	"drill list", "drill gate list", "drill schedule list", "rollout list",
+
+	"get service " + one, "endpoints " + one, "resolve " + one, "top " + one, "what-if --service " + one,
+	"get policy " + one, "get httproute " + one, "history policy " + one, "export-rule check --cluster one-1 " + one,
+	"explain team-000/caller app-00000.team-000.svc.clusterset.local:80 --machine",
+	"rollout plan " + one + " --to team-000/app-00001", "drill plan --evacuate one --service " + one,
+
+	"services", "get policies", "get httproutes", "get all -o yaml", "what-if", "what-if one", "drill plan --evacuate one",
+	"evacuate one --for 1m --dry-run",
+}
+
+// views has the topics that each view of the page asks for, with their parameters.
+var views = []struct{ name, topics string }{
+	{"overview", `"overview": {}, "top": {"by": ["client-region", "region"], "limit": 2000}`},
+	{"services", `"services": {"limit": 50}`},
+	{"service", fmt.Sprintf(`"service": {"resolve": {"service": %[1]q}}, "endpointLoad": {"service": %[1]q}, "callers": {"service": %[1]q},
+		"lookups": {"service": %[1]q}, "top": {"filter": {"service": %[1]q}}, "history": {"filter": {"service": %[1]q}}`, one)},
+	{"graph", `"top": {"by": ["service", "caller"], "limit": 2000}, "health": {}`},
+	{"operations", `"operations": {}`},
+	{"problems", `"problems": {"history": true}`},
+	{"what-if", `"whatif": {}`},
+	{"identity", `"ca": {}`},
+	{"audit", `"audit": {"limit": 200}`},
+	{"ingress", `"ingress": {}`},
+	{"sidecars", `"coverage": {}`},
+	{"external", `"external": {}`},
+	{"maintenance", `"maintenance": {}`},
+}
+
+func benchName(command string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(command, one, "ONE"), "/", ":")
+}
+
+// startFederation returns a replica of the first region. Half of the objects are resolution policies, and the others are routes.
+func startFederation(b *testing.B, s size) *Agent {
+	f := NewFleet(b)
+	f.Config = f.Write("config.yaml", "defaultCheckNetworks: []\n")
+	a := &Agent{Fleet: f, Services: &Services{Count: s.services, Endpoints: 5, OnLoopback: true}}
+	f.Grow(1, region, "two")
+	for _, r := range []string{region, "two"} {
+		for first := 0; first < s.services; first += 2500 {
+			path := f.Write("services.yaml", a.Services.Document(first, min(first+2500, s.services)))
+			f.Replicas(r)[0].CLI("apply", "-f", path).OK(b)
+		}
+		for i := range s.services {
+			a.Services.Edit(i)
+		}
+	}
+	a.Replica = f.Replicas(region)[0]
+	Poll(b, "all services to arrive", func() error {
+		status, err := a.Status()
+		if err == nil && int(status.GetEndpoints()) != 10*s.services {
+			err = fmt.Errorf("found %d endpoints", status.GetEndpoints())
+		}
+		return err
+	})
+	var objects, past []string
+	for i := range s.objects / 2 {
+		name := a.Services.Name(i)
+		objects = append(objects, policyOf(name), routeOf(name))
+	}
+	for i := range s.deleted {
+		past = append(past, policyOf(fmt.Sprint("past/app-", i)))
+	}
+	for part := range slices.Chunk(past, 2000) {
+		path := f.Write("past.yaml", strings.Join(part, ""))
+		a.CLI("apply", "-f", path).OK(b)
+		a.CLI("delete", "-f", path).OK(b)
+	}
+	for part := range slices.Chunk(objects, 2000) {
+		a.CLI("apply", "-f", f.Write("objects.yaml", strings.Join(part, ""))).OK(b)
+	}
+	a.AwaitIdle(2 * time.Second)
+	return a
+}
+
+func policyOf(service string) string { return requests.PolicyDocument(service, "{}") }
+
+func routeOf(service string) string {
+	const spec = `{parentRefs: [{group: "", kind: Service, name: %[1]s}], rules: [{backendRefs: [{name: %[1]s}], timeouts: {request: 2s}}]}`
+	document := requests.Document("HTTPRoute", service, fmt.Sprintf(spec, filepath.Base(service)))
+	return strings.Replace(document, "federator.dev/v1alpha1", "gateway.networking.k8s.io/v1", 1)
+}
+
+// asking returns the arguments of a command that asks the replica.
+func (a *Agent) asking(command string) []string {
+	return append(strings.Fields(command), "--socket", a.Sock)
+}
+
+// timeCommands times a command. The further commands follow each run, and are not timed.
+func (a *Agent) timeCommands(b *testing.B, timed []string, undo ...[]string) {
+	var commandCPU time.Duration
+	a.timeAnswers(b, func() int {
+		cmd := a.Fleet.Command(timed...)
+		result := a.Fleet.Exec(cmd, "")
+		// diff ends with 1 if it finds differences, and a verdict that is negative or unknown ends with 3.
+		if isAnswer := result.Code == 3 || result.Code == 1 && timed[0] == "diff"; !isAnswer {
+			result.OK(b)
+		}
+		commandCPU += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+		return len(result.Out)
+	}, func() {
+		for _, args := range undo {
+			a.Fleet.Run(args...).OK(b)
+			a.AwaitIdle(200 * time.Millisecond)
+		}
+	})
+	b.ReportMetric(commandCPU.Seconds()*1000/float64(b.N), "command-cpu-ms")
+}
+
+// timeAnswers times ask, which returns the size of its answer.
+func (a *Agent) timeAnswers(b *testing.B, ask func() int, undo func()) {
+	var replicaCPU time.Duration
+	size := 0
+	defer a.ProfileCPU(strings.ReplaceAll(b.Name(), "/", "-"), 3*time.Second)()
+	for b.Loop() {
+		before := a.CPUTime()
+		size = ask()
+		b.StopTimer()
+		replicaCPU += a.CPUTime() - before
+		undo()
+		b.StartTimer()
+	}
+	b.ReportMetric(replicaCPU.Seconds()*1000/float64(b.N), "replica-cpu-ms")
+	b.ReportMetric(float64(size), "output-bytes")
+}
+
+func (a *Agent) timeChanges(b *testing.B) {
+	var many strings.Builder
+	for i := range 500 {
+		many.WriteString(policyOf(fmt.Sprint("new/app-", i)))
+	}
+	files := []struct{ name, text string }{
+		{"1 policy", policyOf("new/app")},
+		{"1 route", routeOf(a.Services.Name(a.Services.Count - 1))},
+		{"500 policies", many.String()},
+	}
+	for _, file := range files {
+		path := a.Fleet.Write("change.yaml", file.text)
+		apply, remove := a.asking("apply -f "+path), a.asking("delete --ignore-not-found -f "+path)
+		b.Run("diff "+file.name, func(b *testing.B) { a.timeCommands(b, a.asking("diff -f "+path)) })
+		b.Run("apply "+file.name, func(b *testing.B) { a.timeCommands(b, apply, remove) })
+		b.Run("delete "+file.name, func(b *testing.B) {
+			a.Fleet.Run(apply...).OK(b)
+			a.timeCommands(b, remove, apply)
+			a.Fleet.Run(remove...).OK(b)
+		})
+	}
+}
+
+func (a *Agent) timeBackup(b *testing.B) {
+	dir := b.TempDir()
+	backup, restored := filepath.Join(dir, "backup"), filepath.Join(dir, "restored")
+	b.Run("backup", func(b *testing.B) {
+		a.timeAnswers(b, func() int { return len(a.CLI("backup", backup).OK(b).Out) }, func() { _ = os.Remove(backup) })
+	})
+	b.Run("restore", func(b *testing.B) {
+		a.CLI("backup", backup).OK(b)
+		a.timeAnswers(b, func() int {
+			result := a.Fleet.Run("restore", backup, "--key-file", filepath.Join(a.Fleet.Dir, "recovery.key"), "--data-dir", restored,
+				"--region", region, "--cluster", "one-1", "--name", "restored", "--peer-address", a.Peer, "--gossip-address", a.Gossip)
+			if result.Code != 3 { // because the region still runs
+				result.OK(b)
+			}
+			return len(result.Out)
+		}, func() { _ = os.RemoveAll(restored) }) // restore refuses what is left
+	})
+}
+
+// timeViews times how long the page's server takes to send the first data of each topic of a view. More spaces in the parameters
+// make it a new request, which the server does not answer from the one before.
+func (a *Agent) timeViews(b *testing.B) {
+	address, token := a.servePage(b)
+	for _, view := range views {
+		b.Run("page "+view.name, func(b *testing.B) {
+			topics := view.topics
+			a.timeAnswers(b, func() int {
+				topics = strings.ReplaceAll(topics, "{", "{ ")
+				return firstAnswers(b, address, token, topics)
+			}, func() {})
+		})
+	}
+}
+
+func (a *Agent) servePage(b *testing.B) (address, token string) {
+	cmd := a.Fleet.Command(a.asking("ui")...)
+	output, err := cmd.StdoutPipe()
+	if err == nil {
+		err = a.Fleet.Start(cmd)
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // it was killed
+	})
+	line, _ := bufio.NewReader(output).ReadString('\n')
+	match := regexp.MustCompile(`(http://\S+)/#token=(\w+)`).FindStringSubmatch(line)
+	if match == nil {
+		b.Fatalf("expected a URL, found %q", line)
+	}
+	return match[1], match[2]
+}
+
+func firstAnswers(b *testing.B, address, token, topics string) (size int) {
+	request, err := http.NewRequestWithContext(b.Context(), "POST", address+"/api/watch", strings.NewReader("{"+topics+"}"))
+	if err != nil {
+		b.Fatal(err)
+	}
+	request.Header.Set("Authorization", "Bearer "+token)
+	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer response.Body.Close()
+	var missing map[string]any
+	if err := json.Unmarshal([]byte("{"+topics+"}"), &missing); err != nil {
+		b.Fatal(err)
+	}
+	for lines := json.NewDecoder(response.Body); len(missing) > 0; {
+		var line struct {
+			Topic       string
+			Data, Error json.RawMessage
+		}
+		if err := lines.Decode(&line); err != nil || line.Error != nil {
+			b.Fatalf("status %s, topic %q: %v %s", response.Status, line.Topic, err, line.Error)
+		}
+		delete(missing, line.Topic)
+		size += len(line.Data)
+	}
+	return size
+}
