@@ -7,6 +7,7 @@ package reportpage
 
 import (
 	_ "embed" // for the style
+	"fmt"
 	"io"
 	"strings"
 
@@ -76,14 +77,17 @@ func Facts(title string, facts [][2]string) g.Node {
 	})))
 }
 
-// Table is a section with one table. A column whose name begins with # holds numbers.
+// Table is a section with one table. A column whose name begins with # holds numbers. On a phone, each cell shows its column's name.
 func Table(id, title, lead string, columns []string, rows ...g.Node) g.Node {
-	names := g.Map(columns, func(column string) g.Node {
+	var names g.Group
+	var labels string
+	for i, column := range columns {
 		name, isNumeric := strings.CutPrefix(column, "#")
-		return h.Th(g.Attr("scope", "col"), g.If(isNumeric, h.Class("n")), g.Text(name))
-	})
+		names = append(names, h.Th(g.Attr("scope", "col"), g.If(isNumeric, h.Class("n")), g.Text(name)))
+		labels += fmt.Sprintf("#table-%s td:nth-child(%d) { --label: %q; }", id, i+1, name)
+	}
 	return Section(id, title, lead, h.Div(h.Class("scroll"), h.TabIndex("0"), h.Role("region"), h.Aria("labelledby", "h-"+id),
-		h.Table(h.THead(h.Tr(names)), h.TBody(rows...))))
+		h.StyleEl(g.Raw(labels)), h.Table(h.ID("table-"+id), h.THead(h.Tr(names)), h.TBody(rows...))))
 }
 
 // Cell is a cell of a table. class may be empty.

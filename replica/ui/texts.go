@@ -26,27 +26,20 @@ var errorField = regexp.MustCompile(`(error|\.found|\.note|\.gaps|\.Gap\.reason|
 
 // rewriteErrors puts the raw errors in a message into plain words.
 func rewriteErrors(m proto.Message) {
-	replaceStrings(m, func(field protoreflect.FieldDescriptor, text string) string {
-		if plainerror.MayHave(text) && errorField.MatchString(string(field.FullName())) {
-			return plainerror.Rewrite(text)
-		}
-		return text
-	})
-}
-
-// replaceStrings replaces every string in a message and below it.
-func replaceStrings(m proto.Message, replace func(field protoreflect.FieldDescriptor, text string) string) {
 	_ = protorange.Range(m.ProtoReflect(), func(p protopath.Values) error { // it returns only the errors of this function
 		last := p.Index(-1)
 		text, isText := last.Value.Interface().(string)
-		if !isText {
+		if !isText || !plainerror.MayHave(text) {
 			return nil
 		}
 		field := last.Step.FieldDescriptor()
 		if field == nil { // an element of a list or a map
 			field = p.Index(-2).Step.FieldDescriptor()
 		}
-		replaced := protoreflect.ValueOfString(replace(field, text))
+		if !errorField.MatchString(string(field.FullName())) {
+			return nil
+		}
+		replaced := protoreflect.ValueOfString(plainerror.Rewrite(text))
 		switch parent := p.Index(-2).Value; last.Step.Kind() {
 		case protopath.FieldAccessStep:
 			parent.Message().Set(last.Step.FieldDescriptor(), replaced)

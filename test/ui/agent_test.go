@@ -58,16 +58,6 @@ func TestThePageOfOneAgent(t *testing.T) {
 	b.click("th:first-child[aria-sort=ascending] .sort")
 	b.until("document.querySelector('td a').innerText === 'team-01/app-00119'")
 
-	t.Log("an agent that is out of date")
-	b.has("td .status.good")
-	b.evaluate(`{
-		const parse = JSON.parse;
-		JSON.parse = text => parse(text, (name, value) => name === 'stale' ? 'has no leader' : value);
-		''
-	}`)
-	b.sees("This data may be incomplete or out of date")
-	b.lacks(".good")
-
 	t.Log("health that is missing")
 	b.checkMissingHealthIsNeverGreen()
 
@@ -127,6 +117,24 @@ func TestThePageOfOneAgent(t *testing.T) {
 	b.sees("Your role can only view")
 	b.until("(import('/static/connection.js').then(c => c.call('stop-drill', {})).catch(e => window.refusal = e.message), true)")
 	b.until("/role/.test(window.refusal)")
+}
+
+func TestThePageOfAReplicaWithoutALeaderShowsNothingAsGood(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	f.Serve("solo", servicesFile(1, 1))
+	f.Grow(3, "solo")
+	f.Voters("solo")
+	replicas := f.Replicas("solo")
+	url, _ := serve(f, "ui", "--socket", replicas[0].Sock)
+	b := newTab(t)
+	b.open(url)
+	b.visit("/services")
+	b.has("td .status.good")
+	replicas[1].Kill()
+	replicas[2].Kill()
+	b.sees("This data may be incomplete or out of date")
+	b.lacks(".good")
 }
 
 func TestAnUnsafeDrillStartsOnlyByForce(t *testing.T) {

@@ -100,7 +100,7 @@ func (b *tab) checkThePageOfAFailingService() {
 	b.until("document.querySelector('#reasons.bad strong')?.innerText === 'Route has no usable backend.'")
 	b.until("document.querySelectorAll('.notice').length === 1")
 	b.until("document.querySelector('.card h2').innerText === 'Endpoints'")
-	b.lacks(".card .empty, #callers, #access, #saturation")
+	b.lacks(".card .empty, #callers, #arrivals, #access, #saturation")
 	b.click("#reasons a[href='/problems']")
 	b.until("document.querySelector('#problems h2')?.innerText === 'Route has no usable backend'")
 	b.click("nav a[href='/']")

@@ -2,7 +2,7 @@
 
 import {Connection, takeToken} from './connection.js';
 import {render} from './dom.js';
-import {applyTheme, shell} from './shell.js';
+import {applyTheme, sectionOf, shell} from './shell.js';
 import audit from './views/audit.js';
 import coverage from './views/coverage.js';
 import drill from './views/drill.js';
@@ -20,7 +20,7 @@ import services from './views/services.js';
 import whatif from './views/whatif.js';
 import {notice} from './widgets.js';
 
-// A view has a section of the navigation, a title, the topics that it needs, and a render function.
+// A view has the topics that it needs, and a render function. One that is not in the navigation has a parent and a title.
 // The server has the same list of paths.
 const routes = [
   [/^\/$/, overview], [/^\/services$/, services], [/^\/services\/(.+)$/, service], [/^\/graph$/, graph],
@@ -31,6 +31,7 @@ const routes = [
 
 const connection = new Connection(update);
 let path, state, scheduled;
+let returnTo; // the scroll position of a view to which the user has gone back, until its data has arrived
 
 function decode(escaped) {
   try {
@@ -60,15 +61,17 @@ function draw() {
   if (!samePath) [path, state] = [location.pathname, {}];
   const page = currentPage();
   connection.watch({overview: {}, ...page.view.topics(page)}, samePath);
-  document.title = `${connection.problem ? '(not live) ' : ''}${page.view.title(page)} · federator`;
+  document.title = `${connection.problem ? '(not live) ' : ''}${page.view.title?.(page) ?? sectionOf(page.view)[2]} · federator`;
   const root = document.getElementById('app');
   try {
     render(root, shell(page));
   } catch (error) {
     // Otherwise the last data that could be drawn would stay, and would be called live.
-    render(root, shell({...page, view: {section: page.view.section, render: () => notice('bad', 'This view cannot be shown', String(error))}}));
+    render(root, shell({...page, view: {parent: page.view.parent, render: () => notice('bad', 'This view cannot be shown', String(error))}}));
     reportError(error);
   }
+  if (returnTo) scrollTo(0, returnTo);
+  if (connection.isComplete) returnTo = 0;
 }
 
 function update() {
@@ -78,6 +81,8 @@ function update() {
 
 function go(url) {
   const before = location.pathname;
+  history.replaceState({scrollY}, '');
+  returnTo = 0;
   history.pushState(null, '', url);
   draw();
   if (location.pathname === before) return;
@@ -110,7 +115,11 @@ document.addEventListener('keydown', event => {
   document.querySelector('input[type=search]')?.focus();
 });
 
-addEventListener('popstate', update);
+addEventListener('popstate', event => {
+  document.querySelector('dialog')?.oncancel();
+  returnTo = event.state?.scrollY;
+  update();
+});
 addEventListener('resize', update);
 addEventListener('hashchange', () => takeToken() && connection.restart());
 takeToken();

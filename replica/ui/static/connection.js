@@ -73,6 +73,11 @@ export class Connection {
     return this.failure ?? this.topics.overview?.error ?? Object.values(this.topics).find(t => t.error?.code === 'lost')?.error;
   }
 
+  // isComplete is true if each topic has data, or an error of its own.
+  get isComplete() {
+    return Object.keys(JSON.parse(this.#wanted)).map(name => this.topics[name]).every(t => t?.data || t?.error && t.error.code !== 'lost');
+  }
+
   // resuming is true while any data is from before the tab was hidden or the stream was lost.
   get resuming() {
     return Object.values(this.topics).some(t => t.outdated);

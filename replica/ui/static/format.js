@@ -19,6 +19,16 @@ export function percent(fraction) {
   return (value < 10 || value > 99 ? +value.toFixed(1) : Math.round(value)) + '%';
 }
 
+// shares returns a function that formats an item's fraction like percent, but so that the texts of all items add up.
+// The largest remainders are rounded up. A scale of 1000 gives one decimal.
+export function shares(items, fractionOf, scale = items.map(fractionOf).some(f => f > 1e-9 && f < 0.1) ? 1000 : 100) {
+  const exact = item => fractionOf(item) * scale;
+  const missing = Math.round(sum(items, exact)) - sum(items, item => Math.floor(exact(item)));
+  const raised = items.toSorted((a, b) => exact(b) % 1 - exact(a) % 1).slice(0, missing);
+  return item => Math.abs(fractionOf(item) - 0.5) > 0.499 ? percent(fractionOf(item))
+    : (Math.floor(exact(item)) + raised.includes(item)) * 100 / scale + '%';
+}
+
 export function rate(perSecond) {
   if (perSecond >= 1e4) return count(Math.round(perSecond / 1e3)) + 'k';
   return perSecond >= 10 ? count(Math.round(perSecond)) : String(+perSecond.toFixed(perSecond < 0.1 ? 2 : 1));

@@ -21,6 +21,9 @@ const sections = [
   ['audit', '/audit', 'Audit log'],
 ];
 
+// sectionOf returns the entry of the navigation that a view belongs to.
+export const sectionOf = view => sections.find(([, href]) => href === (view.parent ?? location.pathname)) ?? sections[0];
+
 const problemTitles = {
   lost: 'The agent does not answer', stopped: 'The connection is lost', token: 'This page needs its token',
   denied: 'The agent denies access',
@@ -40,21 +43,28 @@ function nextTheme(page) {
 
 export function shell(page) {
   const {problem, resuming} = page.connection;
+  const [section] = sectionOf(page.view);
   const outdated = Boolean(problem || resuming);
   return [
     h('button.skip', {onclick: () => document.querySelector('main').focus()}, 'Skip to the content'),
     h('header.sidebar',
       h('a.brand', {href: '/'}, h('img', {src: '/static/logo.svg', alt: ''}), 'federator'),
       h('nav', {'aria-label': 'Views'}, sections.map(([name, href, label]) =>
-        h('a', {href, 'aria-current': page.view.section === name && 'page'}, icon(name), h('span', label),
+        h('a', {href, 'aria-current': section === name && 'page'}, icon(name), h('span', label),
           name === 'problems' && !outdated && problemCount(page.overview)))),
       connectionState(page, outdated)),
     h('main', {tabindex: -1},
       h('div.alerts', {role: 'alert'}, problem && problemNotice(page, problem), !problem && replicaNotice(page)),
       h('div.view', {key: location.pathname, class: outdated ? 'outdated' : page.overview?.stale && 'stale', inert: outdated},
-        page.overview ? page.view.render(page) : !problem && empty('Connecting to the agent…')),
-      page.view.section === 'overview' && demoControls(page)),
+        content(page)),
+      section === 'overview' && demoControls(page)),
   ];
+}
+
+function content(page) {
+  const {problem, isComplete} = page.connection;
+  if (!page.overview) return !problem && empty('Connecting to the agent…');
+  return problem && !isComplete ? empty('This view has no data until the connection is back') : page.view.render(page);
 }
 
 // problemCount shows the worst problems on every view.
@@ -83,7 +93,7 @@ function problemNotice(page, problem) {
     return notice('busy', 'Waiting for the demo', sentence(problem.message) + '. This page continues by itself.');
   }
   const retrying = ['lost', 'stopped'].includes(problem.code) ? ' Reconnecting…' : '';
-  const age = page.overview ? ` The data below is from ${clock(page.connection.updated)}.` : '';
+  const age = page.overview && page.connection.isComplete ? ` The data below is from ${clock(page.connection.updated)}.` : '';
   return notice('bad', `${problemTitles[problem.code] ?? 'The page cannot be updated'}.${age}${retrying}`, sentence(problem.message));
 }
 

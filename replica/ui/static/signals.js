@@ -86,7 +86,7 @@ export function otherPeriods({periods = []}) {
 
 export function requestTiles(top, detail, total = totalOf(top)) {
   const requests = total.requestsPerSecond;
-  const basis = isIncomplete(top) ? status('warn', 'reports are missing') : requests ? detail : 'no client reports any';
+  const basis = isIncomplete(top) ? status('warn', 'reports are missing') : requests ? detail : top ? 'no client reports any' : 'not known yet';
   return [
     tile('Requests per second', requests ? rate(requests) : '–', basis),
     tile('Error rate', requests ? percent(total.errorsPerSecond / requests) : '–', `in ${period(top)}`),

@@ -51,6 +51,7 @@ export function folded(items, shown, draw) {
 }
 
 export const firstOf = (shown, total) => total > shown && note(`The first ${count(shown)} of ${count(total)} are shown.`);
+export const partialTable = (total, columns, rows, className) => [table(columns, rows, className), firstOf(rows.length, total)];
 export const gapNotices = gaps => h('div',
   gaps.length > 0 && notice('warn', 'This view may be incomplete', gaps.slice(0, 3).map(gap => sentence(gap) + '. ')));
 
@@ -62,10 +63,9 @@ export function facts(pairs) {
   return h('dl.facts', pairs.filter(pair => pair?.[1]).map(([name, value]) => h('div', h('dt', name), h('dd', [value]))));
 }
 
-// loaded draws the data of a topic, or says why there is none. The shell reports a lost agent once for all topics.
+// loaded draws the data of a topic, or says why there is none. Without a connection, the shell draws no incomplete view.
 export function loaded(topic, draw) {
   if (topic?.data) return draw(topic.data);
-  if (topic?.error?.code === 'lost') return null;
   return topic?.error ? notice('warn', 'This cannot be shown', sentence(topic.error.message)) : h('div.empty.loading', 'Loading…');
 }
 
@@ -98,7 +98,7 @@ export function checkbox(label, name, checked, onChange) {
 }
 
 // confirm asks in a modal dialog, and resolves to whether the user agreed. Cancel has the focus.
-export function confirm(title, text, action) {
+function confirm(title, text, action) {
   const dialog = document.body.appendChild(document.createElement('dialog'));
   dialog.setAttribute('aria-label', title);
   return new Promise(resolve => {
@@ -125,8 +125,16 @@ export async function attempt(page, holder, action) {
 
 export const failure = holder => h('div', {role: 'alert'}, holder.error && notice('bad', 'The request failed', sentence(holder.error)));
 
+// changeButton runs an action, after a confirmation if ask has the arguments of confirm. The view shows holder's error.
+export function changeButton(page, label, {holder = page.state, ask, disabled, ...props}, action) {
+  const onclick = async () => (!ask || await confirm(...ask)) && attempt(page, holder, action);
+  return h('button', {...props, disabled: Boolean(readOnlyReason(page) || disabled), onclick}, label + (ask ? '…' : ''));
+}
+
+export const readOnlyNote = page => readOnlyReason(page) && note(readOnlyReason(page));
+
 // readOnlyReason says why the page cannot change anything, or returns nothing if it can.
-export function readOnlyReason(page) {
+function readOnlyReason(page) {
   if (!page.overview.mayOperate) return 'Your role can only view. Changes need the role operator.';
   if (!page.connection.session.allowChanges) return 'This page is read-only. To make changes, start it with federator ui --allow-changes.';
   return '';

@@ -6,8 +6,6 @@ import {ago, card, empty, heading, loaded, table} from '../widgets.js';
 const LIMIT = 50;
 
 export default {
-  section: 'audit',
-  title: () => 'Audit log',
   topics: () => ({audit: {limit: LIMIT}}),
   render: page => [
     heading('Audit log', `The changes in ${page.overview.status.self.region}, the newest first`),

@@ -2,11 +2,9 @@
 
 import {h} from '../dom.js';
 import {count, seconds, span} from '../format.js';
-import {card, firstOf, note, status, table} from '../widgets.js';
+import {card, note, partialTable, status} from '../widgets.js';
 
 const MAX_ROWS = 50;
-
-export const callersTopic = page => ({service: page.id});
 
 export function callersCard(page) {
   const {endpoints = [], gaps = []} = page.topics.callers?.data ?? {};
@@ -18,9 +16,8 @@ export function callersCard(page) {
     c.stays && status('warn', `Still calls the withdrawn endpoint, ${c.stays}`),
   ];
   const hint = 'In the last 15 minutes, as the servers’ machines see them';
-  return calls.length > 0 && card({title: 'Connections', id: 'callers', hint},
-    table(['Caller', 'Endpoint', '#Open', '#New/s', 'Last call', 'Note'], calls.slice(0, MAX_ROWS).map(cells)),
-    firstOf(Math.min(MAX_ROWS, calls.length), calls.length),
+  return calls.length > 0 && card({title: 'Connections', id: 'arrivals', hint},
+    partialTable(calls.length, ['Caller', 'Endpoint', '#Open', '#New/s', 'Last call', 'Note'], calls.slice(0, MAX_ROWS).map(cells)),
     endpoints.filter(e => e.blind).slice(0, 5).map(e => note(`Some callers of ${e.id} are unknown: ${e.blind}.`)),
     gaps.map(gap => note(`Some callers are unknown: ${gap}.`)));
 }

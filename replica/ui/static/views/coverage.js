@@ -3,14 +3,12 @@
 import {h} from '../dom.js';
 import {count, plural, rate, sum} from '../format.js';
 import {regionName} from '../health.js';
-import {card, empty, firstOf, gapNotices, heading, loaded, meter, serviceLink, table, tile} from '../widgets.js';
+import {card, empty, gapNotices, heading, loaded, meter, partialTable, serviceLink, table, tile} from '../widgets.js';
 
 const MAX_UNFOLDED = 10;
 const MAX_NAMED = 3;
 
 export default {
-  section: 'coverage',
-  title: () => 'Sidecars',
   topics: () => ({coverage: {}}),
   render: page => [
     heading('Sidecars', 'Which workloads are not meshed, and which calls are still in plaintext'),
@@ -46,16 +44,13 @@ function some(names, total = names.length) {
 function plaintext(page, {plaintext, totalPlaintext, gaps}) {
   if (plaintext.length === 0 && gaps.length > 0) return empty('Plaintext calls are unknown', h('p', 'Some reports are missing.'));
   if (plaintext.length === 0) return empty('No Envoy reports a call in plaintext');
-  return [
-    table(['Service', 'Caller', 'From', '#Requests/s', '#Connections/s'], plaintext.map(call => [
-      serviceLink(call.service),
-      call.caller || h('span.soft', 'not known'),
-      call.clientRegion && regionName(page, call.clientRegion),
-      call.requestsPerSecond ? rate(call.requestsPerSecond) : '–',
-      call.connectionsPerSecond ? rate(call.connectionsPerSecond) : '–',
-    ])),
-    firstOf(plaintext.length, totalPlaintext),
-  ];
+  return partialTable(totalPlaintext, ['Service', 'Caller', 'From', '#Requests/s', '#Connections/s'], plaintext.map(call => [
+    serviceLink(call.service),
+    call.caller || h('span.soft', 'not known'),
+    call.clientRegion && regionName(page, call.clientRegion),
+    call.requestsPerSecond ? rate(call.requestsPerSecond) : '–',
+    call.connectionsPerSecond ? rate(call.connectionsPerSecond) : '–',
+  ]));
 }
 
 function namespaces(all) {
@@ -66,11 +61,8 @@ function namespaces(all) {
 
 function services({services, totalServices}) {
   if (services.length === 0) return empty('No exported endpoint lacks a sidecar');
-  return [
-    table(['Service', 'With a sidecar', 'Missing in'], services.map(s =>
-      [serviceLink(s.service), covered(s.withSidecar, s.endpoints), some(s.clusters)])),
-    firstOf(services.length, totalServices),
-  ];
+  return partialTable(totalServices, ['Service', 'With a sidecar', 'Missing in'], services.map(s =>
+    [serviceLink(s.service), covered(s.withSidecar, s.endpoints), some(s.clusters)]));
 }
 
 function clusters(page, all) {

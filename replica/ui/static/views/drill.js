@@ -6,7 +6,7 @@ import {call} from '../connection.js';
 import {h} from '../dom.js';
 import {seconds, sentence, span} from '../format.js';
 import {regionName} from '../health.js';
-import {ago, attempt, badge, card, confirm, empty, facts, failure, heading, loaded, meter, note, notice, readOnlyReason, status, table} from '../widgets.js';
+import {ago, badge, card, changeButton, empty, facts, failure, heading, loaded, meter, notice, readOnlyNote, status, table} from '../widgets.js';
 
 const verdicts = {passed: ['good', 'Passed'], failed: ['bad', 'Failed'], unproven: ['warn', 'Unproven']};
 const outcomes = {succeeded: 'idle', stopped: 'idle', interrupted: 'warn'};
@@ -24,7 +24,7 @@ export const outcomeOf = d => ({succeeded: 'Completed', failed: 'Not started'})[
 const find = page => page.topics.operations?.data?.drills.find(d => d.id === page.id);
 
 export default {
-  section: 'operations',
+  parent: '/operations',
   title: page => 'Drill ' + page.id,
   topics: page => ({operations: {}, ...find(page)?.state === 'ended' && {report: {id: page.id}}}),
   render: page => [h('a.back', {href: '/operations'}, '← Drills and rollouts'), loaded(page.topics.operations, () => details(page, find(page)))],
@@ -46,10 +46,9 @@ function details(page, d) {
 }
 
 function stopButton(page, d) {
-  const onclick = async () => await confirm('Stop the drill?', 'It ends in every region, and the traffic returns.', 'Stop the drill') &&
-    attempt(page, page.state, () => call('stop-drill', {id: d.id, reason: 'stopped from the web page'}));
-  const readOnly = readOnlyReason(page);
-  return [readOnly && note(readOnly), h('button.danger', {id: 'stop', disabled: Boolean(readOnly), onclick}, 'Stop the drill…')];
+  const ask = ['Stop the drill?', 'It ends in every region, and the traffic returns.', 'Stop the drill'];
+  const stop = () => call('stop-drill', {id: d.id, reason: 'stopped from the web page'});
+  return [readOnlyNote(page), changeButton(page, 'Stop the drill', {id: 'stop', class: 'danger', ask}, stop)];
 }
 
 function progress(page, d) {

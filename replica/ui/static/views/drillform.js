@@ -2,7 +2,7 @@
 
 import {call} from '../connection.js';
 import {h} from '../dom.js';
-import {cli, count, decodeJSON, encodeJSON, percent, plural, sentence} from '../format.js';
+import {cli, count, decodeJSON, encodeJSON, plural, sentence, shares} from '../format.js';
 import {regionColour, regionName} from '../health.js';
 import {checkbox, meter, note, notice, table} from '../widgets.js';
 import {Form} from './form.js';
@@ -11,7 +11,7 @@ const kinds = [['evacuate', 'Evacuate: move traffic away'], ['isolate', 'Isolate
 
 export function drillForm(page) {
   const times = page.connection.session.demo ? {ramp: '10s', hold: '15s', return: '10s'} : {ramp: '2m', hold: '5m', return: '1m'};
-  const form = page.state.drill ??= new Form(page, {kind: 'evacuate', region: page.regions.at(-1).name, ...times, objective: '5s', close: '', abort: '503', percent: '10'});
+  const form = page.state.drill ??= new Form(page, 'drill', {kind: 'evacuate', region: page.regions.at(-1).name, ...times, objective: '5s', close: '', abort: '503', percent: '10'});
   const {kind} = form.values;
   return form.draw(page, {
     title: 'Plan a drill', hint: 'Planning changes nothing',
@@ -20,7 +20,7 @@ export function drillForm(page) {
       kind === 'evacuate' && form.text('Zone', 'zone', {placeholder: 'all zones'}),
       kind !== 'isolate' && form.service('Service', 'service', kind === 'fault' ? {required: true} : {placeholder: 'all services'}),
       kind === 'fault' && form.text('Fail with status', 'abort', {placeholder: 'no failures'}),
-      kind === 'fault' && form.text('Delay by', 'delay', {placeholder: 'no delay'}),
+      kind === 'fault' && form.duration('Delay by', 'delay', {placeholder: 'no delay'}),
       kind === 'fault' && form.text('Percent of requests', 'percent', {type: 'number', min: 0, max: 100, step: 'any', required: true}),
       kind !== 'isolate' && form.duration('Ramp', 'ramp'), form.duration('Hold', 'hold'), kind !== 'isolate' && form.duration('Return', 'return'),
       kind === 'evacuate' && form.duration('Objective', 'objective'),
@@ -82,8 +82,8 @@ function showPlan(page, form, plan) {
     (plan.findings ?? []).map(f => notice(f.severity === 'blocks' ? 'bad' : 'warn', `${f.subject}: ${f.found}`, sentence(f.do))),
     (plan.outsideMoves ?? []).map(m => note(`The outside traffic of ${m.service} will move. Its provider needs up to ${m.providerDelay}.`)),
     plan.load && table(['Region', 'Traffic now', 'During the drill', '#Load'], plan.load.map(l => {
-      const share = ppm => h('span.share', {class: regionColour(page, l.place)}, meter(ppm / 1e6), percent(ppm / 1e6));
-      return [[regionName(page, l.place), l.drilled && h('span.soft', ' drilled')], share(l.before), share(l.after), l.before ? `× ${+(l.after / l.before).toFixed(2)}` : '–'];
+      const share = when => h('span.share', {class: regionColour(page, l.place)}, meter(l[when] / 1e6), shares(plan.load, o => o[when] / 1e6)(l));
+      return [[regionName(page, l.place), l.drilled && h('span.soft', ' drilled')], share('before'), share('after'), l.before ? `× ${+(l.after / l.before).toFixed(2)}` : '–'];
     })),
     note('Assumptions: ', plan.assumptions.join('; '), '.'),
     unsafe.length > 0 && checkbox('Start anyway and ignore the safety rules. This is recorded in the audit log.', 'force', plan.forced, force),

@@ -4,8 +4,6 @@ import {h} from '../dom.js';
 import {percent, plural, seconds, sum} from '../format.js';
 import {status} from '../widgets.js';
 
-export const endpointLoadTopic = page => ({service: page.id});
-
 export function endpointLoadHint(page) {
   const load = page.topics.endpointLoad?.data;
   return load?.endpoints.length > 0 ? `With the requests of Envoys in the last ${Math.round(seconds(load.covered))} s` : null;

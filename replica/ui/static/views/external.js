@@ -3,10 +3,9 @@
 import {h} from '../dom.js';
 import {firstReason, stateOf} from '../health.js';
 import {SIGNAL_COLUMNS, trafficCells} from '../signals.js';
-import {command, empty, firstOf, heading, loaded, status, table} from '../widgets.js';
+import {command, empty, heading, loaded, partialTable, status} from '../widgets.js';
 
 export default {
-  section: 'external',
   title: () => 'External services',
   topics: () => ({external: {}}),
   render: page => [
@@ -21,15 +20,12 @@ function list(page, {services, total}) {
       h('p', 'An ExternalService gives the calls to an outside host timeouts, retries and TLS, and shows them here. Apply one with:'),
       command('federator apply -f external.yaml'));
   }
-  return [
-    table(['Service', 'Health', ...SIGNAL_COLUMNS, 'Hosts', 'Ports', 'Exit'], services.map(s => [
-      [h('strong.name', s.name), s.cluster && h('div.soft', s.cluster)],
-      [status(...stateOf(page, s.health)), firstReason(s.health, s.name)],
-      ...trafficCells(s.traffic),
-      s.hosts.map(host => h('div.name', host)),
-      s.ports.map(port => h('div.soft', port)),
-      s.via ? [h('div.name', s.via), s.exits.map(exit => h('div.soft', exit))] : h('div.soft', 'direct'),
-    ]), 'signals'),
-    firstOf(services.length, total),
-  ];
+  return partialTable(total, ['Service', 'Health', ...SIGNAL_COLUMNS, 'Hosts', 'Ports', 'Exit'], services.map(s => [
+    [h('strong.name', s.name), s.cluster && h('div.soft', s.cluster)],
+    [status(...stateOf(page, s.health)), firstReason(s.health, s.name)],
+    ...trafficCells(s.traffic),
+    s.hosts.map(host => h('div.name', host)),
+    s.ports.map(port => h('div.soft', port)),
+    s.via ? [h('div.name', s.via), s.exits.map(exit => h('div.soft', exit))] : h('div.soft', 'direct'),
+  ]), 'signals');
 }

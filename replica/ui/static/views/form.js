@@ -2,18 +2,21 @@
 // started is always what was shown.
 
 import {h} from '../dom.js';
-import {attempt, card, command, confirm, failure, note, readOnlyReason} from '../widgets.js';
+import {attempt, card, changeButton, command, failure, readOnlyNote} from '../widgets.js';
+
+const drafts = {}; // the values of each form, which outlast its view and its plan
 
 export class Form {
   plan = null;
   edits = 0;
 
-  constructor(page, values) {
+  constructor(page, name, defaults) {
     this.update = page.update;
-    this.values = values;
+    this.values = drafts[name] ??= defaults;
   }
 
   #set(name, value) {
+    if (value === this.values[name]) return;
     this.values[name] = value;
     this.edits++;
     this.plan = this.error = null;
@@ -21,11 +24,12 @@ export class Form {
   }
 
   text(label, name, props = {}) {
-    return h('label.field', label, h('input', {name, autocomplete: 'off', spellcheck: 'false', maxlength: 256, ...props, value: this.values[name] ?? '', oninput: e => this.#set(name, e.target.value)}));
+    return h('label.field', label, h('input', {name, autocomplete: 'off', spellcheck: 'false', maxlength: 256, ...props, value: this.values[name] ?? '',
+      oninput: e => this.#set(name, e.target.value), onchange: e => this.#set(name, e.target.value.trim())}));
   }
 
-  duration(label, name) {
-    return this.text(label, name, {required: true, pattern: '0|([0-9.]+(ms|s|m|h))+', title: 'A duration such as 30s, 5m or 1h'});
+  duration(label, name, props = {required: true}) {
+    return this.text(label, name, {pattern: '0|(\\d{1,6}(\\.\\d+)?(ms|s|m|h))+', title: 'A duration such as 30s, 5m or 1h', ...props});
   }
 
   service(label, name, props) {
@@ -54,11 +58,8 @@ export class Form {
 
   // startControls asks for confirmation, and then calls start, which resolves to the URL to show.
   startControls(page, {label, question, consequence, blocked, start, commandLine}) {
-    const readOnly = readOnlyReason(page);
-    const onclick = async () => await confirm(question, consequence, label) && attempt(page, this, async () => page.go(await start()));
-    return [
-      command(commandLine),
-      h('div.toolbar.start', h('button.primary', {id: 'start', disabled: Boolean(readOnly || blocked || this.busy), onclick}, label + '…'), readOnly && note(readOnly)),
-    ];
+    const props = {id: 'start', class: 'primary', holder: this, ask: [question, consequence, label], disabled: blocked || this.busy};
+    const button = changeButton(page, label, props, async () => page.go(await start()));
+    return [command(commandLine), h('div.toolbar.start', button, readOnlyNote(page))];
   }
 }

@@ -22,8 +22,6 @@ const RANGES = [['', '10 seconds'], ['60s', '1 minute'], ['300s', '5 minutes'], 
 const rangeOf = page => RANGES.find(([value]) => value === page.query.range)?.[0] ?? '';
 
 export default {
-  section: 'graph',
-  title: () => 'Graph',
   topics: page => ({
     top: {by: ['service', 'caller'], limit: 2000, window: rangeOf(page) || undefined},
     breakdown: {limit: 2000, window: rangeOf(page) || undefined},

@@ -9,8 +9,6 @@ const issuerLevels = {leaf: 'intermediate', intermediate: 'root'};
 const phases = ['prepared', 'published', 'active', 'old'];
 
 export default {
-  section: 'identity',
-  title: () => 'Identity',
   topics: () => ({ca: {}}),
   render: page => loaded(page.topics.ca, ca => [
     heading('Identity', `Trust domain ${ca.trustDomain}. The authority region is ${ca.authorityRegion}.`),

@@ -11,8 +11,6 @@ import {ruleTable} from './rules.js';
 import {statuses} from './traffic.js';
 
 export default {
-  section: 'ingress',
-  title: () => 'Ingress',
   topics: page => ({ingress: {}, ...trafficTopics(page.topics.ingress?.data?.gateways ?? [])}),
   render: page => [
     heading('Ingress', `The gateways that ${page.overview.status.self.region} serves`),

@@ -5,8 +5,6 @@ import {cli, plural, span} from '../format.js';
 import {ago, card, command, empty, facts, firstOf, heading, loaded, serviceLink} from '../widgets.js';
 
 export default {
-  section: 'maintenance',
-  title: () => 'Maintenance',
   topics: () => ({maintenance: {}}),
   render: page => [
     heading('Maintenance', 'Endpoints that operators have taken out of service'),

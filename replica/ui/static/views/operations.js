@@ -9,8 +9,6 @@ import {rolloutState} from './rollout.js';
 import {rolloutForm} from './rolloutform.js';
 
 export default {
-  section: 'operations',
-  title: () => 'Drills and rollouts',
   topics: () => ({operations: {}}),
   render: page => [
     heading('Drills and rollouts', 'Practise a failover, or move traffic to a new version step by step'),

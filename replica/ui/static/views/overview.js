@@ -15,8 +15,6 @@ import {severityBadges} from './problems.js';
 import {exportHelp} from './services.js';
 
 export default {
-  section: 'overview',
-  title: () => 'Overview',
   topics: () => ({top: flowTopic(), demo: {}}),
   render: page => [
     headline(page),

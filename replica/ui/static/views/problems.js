@@ -12,8 +12,6 @@ const MAX_LINKS = 5;
 const MAX_EFFECTS = 5;
 
 export default {
-  section: 'problems',
-  title: () => 'Problems',
   topics: () => ({problems: {history: true}}),
   render: page => [
     heading('Problems', `What federator check finds from ${page.overview.status.self.region}`),

@@ -4,7 +4,7 @@ import {call} from '../connection.js';
 import {h} from '../dom.js';
 import {cli, count, decodeJSON, nameOf, percent, sentence} from '../format.js';
 import {regionName} from '../health.js';
-import {ago, attempt, badge, card, command, confirm, empty, facts, failure, heading, loaded, note, notice, readOnlyReason, serviceLink, status, table, tile} from '../widgets.js';
+import {ago, badge, card, changeButton, command, empty, facts, failure, heading, loaded, notice, readOnlyNote, serviceLink, status, table, tile} from '../widgets.js';
 
 const tones = {finished: 'good', 'rolled-back': 'bad', refused: 'bad', aborted: 'idle', paused: 'warn'};
 const verdicts = {passed: 'good', failed: 'bad', promoted: 'info'};
@@ -12,7 +12,7 @@ const verdicts = {passed: 'good', failed: 'bad', promoted: 'info'};
 export const rolloutState = r => [tones[r.state] ?? 'busy', sentence(r.state.replace('-', ' '))];
 
 export default {
-  section: 'operations',
+  parent: '/operations',
   title: page => 'Rollout ' + page.id,
   topics: page => ({operations: {rollout: page.id}}),
   render: page => [h('a.back', {href: '/operations'}, '← Drills and rollouts'), loaded(page.topics.operations, ({rollout}) => rollout ? details(page, decodeJSON(rollout))
@@ -41,14 +41,11 @@ function details(page, r) {
 }
 
 function buttons(page, r) {
-  const readOnly = readOnlyReason(page);
-  const button = (verb, className, consequence) => {
-    const onclick = async () => (!consequence || await confirm(`${sentence(verb)} the rollout?`, consequence, sentence(verb))) &&
-      attempt(page, page.state, () => call('command-rollout', {rollout: r.id, verb, reason: 'from the web page'}));
-    return h('button', {id: verb, class: className, disabled: Boolean(readOnly), onclick}, sentence(verb) + (consequence ? '…' : ''));
-  };
+  const button = (verb, className, consequence) => changeButton(page, sentence(verb),
+    {id: verb, class: className, ask: consequence && [`${sentence(verb)} the rollout?`, consequence, sentence(verb)]},
+    () => call('command-rollout', {rollout: r.id, verb, reason: 'from the web page'}));
   return [
-    readOnly && note(readOnly), button(r.pause?.paused ? 'resume' : 'pause'),
+    readOnlyNote(page), button(r.pause?.paused ? 'resume' : 'pause'),
     button('promote', null, 'The current step passes without its evidence, and the new version gets more traffic.'),
     button('abort', 'danger', `All traffic returns to ${nameOf(r.from)} in every region.`),
   ];

@@ -11,7 +11,7 @@ const demoDefaults = {service: 'shop/checkout', to: 'checkout-v2', steps: '25, 5
 
 export function rolloutForm(page) {
   const {demo} = page.connection.session;
-  const form = page.state.rollout ??= new Form(page, {...defaults, ...demo && demoDefaults});
+  const form = page.state.rollout ??= new Form(page, 'rollout', {...defaults, ...demo && demoDefaults});
   return form.draw(page, {
     title: 'Plan a rollout', hint: demo ? 'Planning changes nothing. Use the version checkout-bad to see a rollback.' : 'Planning changes nothing',
     fields: [

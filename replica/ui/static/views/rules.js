@@ -1,7 +1,7 @@
 // Draws the rules of routes, of access policies, and the settings of other policies.
 
 import {h} from '../dom.js';
-import {percent, sentence, sum} from '../format.js';
+import {sentence, shares, sum} from '../format.js';
 import {SIGNAL_COLUMNS, rowCells} from '../signals.js';
 import {note, serviceLink, status, table, tag} from '../widgets.js';
 
@@ -16,7 +16,7 @@ export function ruleTable(rules, rows = []) {
   return table(['Requests', 'Go to', ...measured ? SIGNAL_COLUMNS : []], rules.map(rule => {
     const total = sum(rule.backends, b => b.weight) || 1;
     const backend = b => h('div',
-      h('strong', percent(b.weight / total)), ' ', serviceLink(b.service), b.problem && h('div', status('bad', sentence(b.problem))));
+      h('strong', shares(rule.backends, o => o.weight / total)(b)), ' ', serviceLink(b.service), b.problem && h('div', status('bad', sentence(b.problem))));
     const origin = [rule.name || rule.source, rule.port && `port ${rule.port}`].filter(Boolean).join(' · ');
     return [
       [h('div', sentence(rule.conditions.join(', and ') || 'all requests')), h('div.soft', origin)],

@@ -1,15 +1,15 @@
-// One service: its health, its charts and endpoints, and then the details. A card that has nothing to show is left out.
+// One service: its health, its charts and endpoints, and then the details.
 
 import {flowChart} from '../charts/flows.js';
 import {h} from '../dom.js';
 import {count, plural, sentence} from '../format.js';
 import {changeList, endpointStatus, regionName, stateOf} from '../health.js';
-import {badge, card, firstOf, folded, heading, loaded, status, tag} from '../widgets.js';
+import {badge, card, firstOf, folded, heading, loaded, note, status, tag} from '../widgets.js';
 import {serviceBanner} from './banner.js';
-import {callersCard, callersTopic} from './callers.js';
-import {endpointLoad, endpointLoadHint, endpointLoadTopic} from './endpointload.js';
+import {callersCard} from './callers.js';
+import {endpointLoad, endpointLoadHint} from './endpointload.js';
 import {flowHeader, flowTopic, flowsOf} from './flows.js';
-import {lookupsCard, lookupsTopic} from './lookups.js';
+import {lookupsCard} from './lookups.js';
 import {resolutionCard} from './resolution.js';
 import {accessPolicy, ruleTable, settingTable} from './rules.js';
 import {features, portName} from './services.js';
@@ -19,15 +19,15 @@ import {trafficDetails, trafficSummary, trafficTopics} from './traffic.js';
 const MANY_REGIONS = 10;
 
 export default {
-  section: 'services',
+  parent: '/services',
   title: page => page.id,
   hasBanner: true,
   topics: page => ({
     service: {resolve: {service: page.id, from: page.query.from ?? '', port: page.query.port ?? ''}},
     flows: flowTopic({service: page.id}),
-    endpointLoad: endpointLoadTopic(page),
-    callers: callersTopic(page),
-    lookups: lookupsTopic(page),
+    endpointLoad: {service: page.id},
+    callers: {service: page.id},
+    lookups: {service: page.id},
     ...trafficTopics(page),
   }),
   render: page => [h('a.back', {href: '/services'}, '← Services'), loaded(page.topics.service, service => details(page, service))],
@@ -102,7 +102,8 @@ function endpoints(page, all) {
 
 function configurationCard({rules, settings: all, access, problems}, traffic) {
   const settings = all.filter(s => access.length === 0 || !['access', 'mTLS required'].includes(s.name)); // Access has them
-  return rules.length + settings.length + problems.length > 0 && card({title: 'Routes and policies', id: 'routes'},
+  return card({title: 'Routes and policies', id: 'routes'},
+    rules.length + settings.length === 0 && note(`No route or ${access.length ? 'other ' : ''}policy applies, so clients use the defaults.`),
     h('div.stack', problems.map(problem => status('warn', problem))),
     rules.length > 0 && folded(rules, 8, some => ruleTable(some, traffic)),
     settings.length > 0 && settingTable(settings));

@@ -19,8 +19,6 @@ const pageNumber = query => Math.min(1e6, Math.max(1, parseInt(query.page) || 1)
 const sortOf = query => sorts.has(query.sort) ? query.sort : DEFAULT_SORT;
 
 export default {
-  section: 'services',
-  title: () => 'Services',
   topics: ({query}) => ({
     services: {
       search: query.q ?? '',

@@ -2,13 +2,13 @@
 
 import {seriesChart} from '../charts/series.js';
 import {h} from '../dom.js';
-import {bytes, callerName, latency, percent, rate, seconds} from '../format.js';
+import {bytes, callerName, latency, percent, rate, seconds, shares} from '../format.js';
 import {regionName} from '../health.js';
 import {
   PERCENTILES, SIGNAL_COLUMNS, encryptionLabel, encryptionOf, otherPeriods, period, refusals, requestTiles, rowCells,
   totalOf, volume,
 } from '../signals.js';
-import {card, firstOf, meter, note, table, tile} from '../widgets.js';
+import {card, meter, note, partialTable, tile} from '../widgets.js';
 import {causeTable} from './causes.js';
 import {saturationCard} from './saturation.js';
 
@@ -75,9 +75,10 @@ function tcpTiles(top, tcp) {
 
 export function statuses({statuses, requestsPerSecond}) {
   const shown = statusClasses.filter(([field], i) => i < 5 || statuses[field] > 0);
+  const shareOf = shares(shown.map(([field]) => field), field => statuses[field] / requestsPerSecond);
   return h('dl.statuses', shown.map(([field, name]) => h('div',
     h('dt', name),
-    h('dd', h('strong', percent(statuses[field] / requestsPerSecond)), h('span.soft', ` ${rate(statuses[field])}/s`),
+    h('dd', h('strong', shareOf(field)), h('span.soft', ` ${rate(statuses[field])}/s`),
       meter(statuses[field] / requestsPerSecond, statusTones[field] ?? 'busy')))));
 }
 
@@ -111,22 +112,19 @@ function charts(points) {
     ]);
 }
 
-function callers(page, {rows, omitted}) {
-  const name = id => id ? h('span.name', callerName(id, page.overview.status.trustDomain)) : h('span.soft', 'not known');
-  return [
-    table(['Caller', 'From', ...SIGNAL_COLUMNS, 'Encryption'], rows.map(row =>
-      [name(row.key.caller), place(page, row.key.clientRegion), ...rowCells(row), encryptionLabel(encryptionOf(row))]), 'signals'),
-    firstOf(rows.length, rows.length + omitted),
-  ];
+function callers(page, top) {
+  const name = ({caller}) => caller ? h('span.name', callerName(caller, page.overview.status.trustDomain)) : h('span.soft', 'not known');
+  return signalTable(['Caller', 'From'], top, key => [name(key), place(page, key.clientRegion)]);
 }
 
 const place = (page, region) => region ? h('span.unbroken', regionName(page, region)) : h('span.soft', 'not known');
 
-function destinations(page, {rows, omitted}) {
+function destinations(page, breakdown) {
   const version = ({version, destinationKind: kind}) => h('span.name', version, kind && kind !== 'federated' && ` (${kind})`);
-  return [
-    table(['Version', 'In', ...SIGNAL_COLUMNS, 'Encryption'], rows.map(row =>
-      [version(row.key), place(page, row.key.region), ...rowCells(row), encryptionLabel(encryptionOf(row))]), 'signals'),
-    firstOf(rows.length, rows.length + omitted),
-  ];
+  return signalTable(['Version', 'In'], breakdown, key => [version(key), place(page, key.region)]);
+}
+
+function signalTable(columns, {rows, omitted}, cellsOf) {
+  const cells = row => [...cellsOf(row.key), ...rowCells(row), encryptionLabel(encryptionOf(row))];
+  return partialTable(rows.length + omitted, [...columns, ...SIGNAL_COLUMNS, 'Encryption'], rows.map(cells), 'signals');
 }

@@ -1,8 +1,8 @@
 // What the loss of each region, zone or cluster would do now.
 
 import {h} from '../dom.js';
-import {cli, count, list, percent, plural, sentence} from '../format.js';
-import {badge, card, command, empty, firstOf, folded, heading, loaded, note, notice, serviceLink, status, table} from '../widgets.js';
+import {cli, count, list, plural, sentence, shares} from '../format.js';
+import {badge, card, command, empty, folded, heading, loaded, note, notice, partialTable, serviceLink, status} from '../widgets.js';
 
 const SHOWN_REGIONS = 12;
 const SHOWN_DESTINATIONS = 4;
@@ -43,8 +43,6 @@ function labelOf(loss) {
 }
 
 export default {
-  section: 'whatif',
-  title: () => 'What if',
   topics: () => ({whatif: {}}),
   render: page => [
     heading('Can we lose it now?', 'Where the traffic would go if a region, a zone or a cluster failed, and whether the others could take it'),
@@ -58,7 +56,7 @@ function draw(page, analysis) {
   const wholes = analysis.losses.filter(loss => !loss.zone);
   const regions = (wholes.length > 0 ? wholes : allLosses(analysis)).sort((a, b) => verdictOf(a)[2] - verdictOf(b)[2]);
   return [
-    headline(analysis),
+    h('div', {id: 'verdict'}, headline(analysis)),
     folded(regions, SHOWN_REGIONS, some => h('div.losses', some.map(region => lossCard(page, region, analysis)))),
     analysis.servicesWithCapacity > 0 && legend(),
     needs(analysis.needs),
@@ -75,19 +73,15 @@ function headline(analysis) {
   const named = names.length > 4 ? `${names.slice(0, 3).join(', ')} or ${count(names.length - 3)} others` : anyOf.format(names);
   const basis = `Capacity is known for ${count(servicesWithCapacity)} of ${plural(services, 'service')}. The others can break, but are never found overloaded.`;
   const text = servicesWithCapacity < services ? [basis] : [];
-  if (weak.length > 0) return h('div', {id: 'verdict'}, notice('bad', `No: you cannot lose ${named}`, ...text));
-  if (servicesDown > 0) {
-    return h('div', {id: 'verdict'}, notice('bad', `Already down: ${plural(servicesDown, 'service')}`, 'No single loss breaks another service.', ...text));
-  }
+  if (weak.length > 0) return notice('bad', `No: you cannot lose ${named}`, ...text);
+  if (servicesDown > 0) return notice('bad', `Already down: ${plural(servicesDown, 'service')}`, 'No single loss breaks another service.', ...text);
   const critical = losses.filter(loss => loss.quorumLosses.length > 0).map(placeOf);
-  if (critical.length > 0) {
-    return h('div', {id: 'verdict'}, notice('warn', `No single loss breaks a service, but changes stop without ${anyOf.format(critical)}`, ...text));
-  }
-  if (servicesWithCapacity === 0) return h('div', {id: 'verdict'}, notice('unknown', 'No single loss breaks a service, but no capacity is declared', ...text));
+  if (critical.length > 0) return notice('warn', `No single loss breaks a service, but changes stop without ${anyOf.format(critical)}`, ...text);
+  if (servicesWithCapacity === 0) return notice('unknown', 'No single loss breaks a service, but no capacity is declared', ...text);
   if (losses.some(loss => loss.verdict === 'unknown')) {
-    return h('div', {id: 'verdict'}, notice('unknown', 'Unproven: no single loss is known to do harm, but some evidence is missing', 'The reasons are at the end of this page.', ...text));
+    return notice('unknown', 'Unproven: no single loss is known to do harm, but some evidence is missing', 'The reasons are at the end of this page.', ...text);
   }
-  return h('div', {id: 'verdict'}, notice('good', `Yes: you can lose any one ${losses.some(isRegion) ? 'region or zone' : 'zone'}`, ...text));
+  return notice('good', `Yes: you can lose any one ${losses.some(isRegion) ? 'region or zone' : 'zone'}`, ...text);
 }
 
 // lossCard shows the loss of a region, or that of the zone or the cluster which the user has selected in it.
@@ -113,7 +107,7 @@ function destination(loss, d) {
   const tone = d.afterPercent > 100 ? 'bad' : d.afterPercent >= NEARLY_FULL ? 'warn' : 'good';
   const part = value => Math.min(value, BAR_END) / BAR_END;
   return h('li',
-    h('span', h('strong', d.region === loss.region ? `Rest of ${d.region}` : d.region), h('span.soft', ` takes ${percent(d.sharePercent / 100)}`)),
+    h('span', h('strong', d.region === loss.region ? `Rest of ${d.region}` : d.region), h('span.soft', ` takes ${shares(loss.destinations, o => o.sharePercent / 100)(d)}`)),
     d.fullestService ? [
       h('span.fill', `${Math.round(d.beforePercent)}% → `, h('strong', {class: tone}, `${Math.round(d.afterPercent)}% full`)),
       h('span.gauge', {class: tone, 'aria-hidden': 'true', '--before': part(Math.min(d.beforePercent, d.afterPercent)), '--after': part(d.afterPercent), '--full': part(100)}),
@@ -148,7 +142,6 @@ function legend() {
 function needs(all) {
   const lacking = all.filter(need => need.needed > need.available);
   return lacking.length > 0 && card({title: 'Endpoints needed', hint: 'With these, each service has the capacity for any one loss', id: 'needs'},
-    table(['Service', 'Cluster', 'Region', '#Available', '#Needed'], lacking.slice(0, SHOWN_NEEDS).map(need =>
-      [serviceLink(need.service), need.cluster, need.region, count(need.available), h('strong', count(need.needed))])),
-    firstOf(SHOWN_NEEDS, lacking.length));
+    partialTable(lacking.length, ['Service', 'Cluster', 'Region', '#Available', '#Needed'], lacking.slice(0, SHOWN_NEEDS).map(need =>
+      [serviceLink(need.service), need.cluster, need.region, count(need.available), h('strong', count(need.needed))])));
 }
