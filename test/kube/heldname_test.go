@@ -220,6 +220,13 @@ func heldAndStopped(x *fixture) {
 	x.isHeld(eu, westPod)
 	replica.Kill()
 	x.prints(x.inCluster(eu, "check"), `patch service web -p '{"spec":{"selector":{"federator.dev/held":null}}}'`)
+	x.inCluster(eu, "names release").OK(x)
+	x.isGivenBack(eu, euPod)
+
+	replica.Start("--config", x.testbed.config[eu])
+	replica.Ready()
+	x.isHeld(eu, westPod)
+	replica.Kill()
 	stop()
 	replica.Start("--config", x.testbed.config[eu])
 	replica.Ready()
