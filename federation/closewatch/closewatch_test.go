@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -39,6 +40,8 @@ type network struct {
 	beats int
 	// refusals counts the calls of Refused.
 	refusals int
+	// stall is how long the next call of Beat takes.
+	stall atomic.Int64
 }
 
 func (n *network) set(f faults) {
@@ -54,6 +57,7 @@ func (n *network) get() faults {
 }
 
 func (n *network) Beat(region string) {
+	time.Sleep(time.Duration(n.stall.Swap(0)))
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.beats++
@@ -171,6 +175,19 @@ func TestWatchReactsToFaults(t *testing.T) {
 			})
 		}
 	}
+}
+
+// On a starved machine, a process can run for seconds while one of its goroutines does not.
+func TestWatchDoesNotBlameARegionForItsOwnDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := watchEast(t, faults{}, false)
+		n.set(faults{replicasSilent: true})
+		n.stall.Store(int64(4 * time.Second))
+		time.Sleep(5 * time.Second)
+		if n.stages.DeleteLabelValues("east", "detour") {
+			t.Error("the watch has taken a detour, although the endpoints answered every probe")
+		}
+	})
 }
 
 // Between the detour and the verdict, the traffic must not return.

@@ -130,7 +130,8 @@ func (w *watch) follow(ctx context.Context, first catalog.ServiceName) {
 			w.sample(ctx, service)
 			wantsSample = false
 		}
-		w.silence.Advance(w.advance(running))
+		// A starved process can run while this goroutine does not. It has then sent no heartbeats, so that silence is its own.
+		w.silence.Advance(min(w.advance(running), 2*w.beatInterval()))
 		if event != nil {
 			event()
 		}
