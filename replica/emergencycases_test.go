@@ -492,6 +492,12 @@ func TestEmergencyCases(t *testing.T) {
 			f.loseRegion(f.regions[0])
 			f.awaitAgreement()
 			f.restore(f.regions[1], atNewAddress)
+			restored := f.regions[1].running()[0]
+			must.OK(f.t, f.retry(func() error { return f.takeOver(restored) }))
+			f.wait(2 * time.Second)
+			if restored.members.IsStarting("r1") {
+				f.t.Error("the lost region counts as one that has just joined, so region delete is refused")
+			}
 		}},
 		{"the successor of a handover is lost before it has the root", []int{1, 1, 1}, func(f *simFederation) {
 			must.OK(f.t, f.handOver(f.node(1, 1), f.regions[1]))

@@ -339,7 +339,7 @@ func (v *View) checkEpoch() []feature.Problem {
 	if v.About.ObjectsSuspect {
 		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(),
 			Expected: "the same policies, evacuations and operators as in the other regions",
-			Found:    "they date from before a recovery or restore, and may be outdated",
+			Found:    "its objects date from before a recovery or restore, and may be outdated",
 			Action:   "wait, because they are synchronized once all other regions have answered; if this persists, make sure that all regions are running and reachable. Remove a region only if it is permanently lost"})
 	}
 	return out

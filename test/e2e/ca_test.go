@@ -33,7 +33,7 @@ func TestCACommandsPlanAskAndAreAudited(t *testing.T) {
 	f := newFleet(t)
 	west := f.Init("west")
 	prints(f, west, "waiting for: nobody", "ca", "status")
-	west.CLI("ca", "rotate", "root").Fails(t, 1, "is replaced", "no longer downgrade to 0.1", "nothing was changed")
+	west.CLI("ca", "rotate", "root").Fails(t, 1, "is replaced", "nothing was changed")
 	west.CLI("ca", "rotate", "root", "--without", "wset").Fails(t, 1, `expected a region of west`)
 	west.CLI("ca", "rotate").Fails(t, 2, "expected one of root, intermediate, leaf")
 	west.CLI("ca", "taint", "intermediate").Fails(t, 2, "--region")
@@ -42,7 +42,9 @@ func TestCACommandsPlanAskAndAreAudited(t *testing.T) {
 	west.CLI("ca", "takeover").Fails(t, 1, "is the authority region already")
 	west.CLI("ca", "taint", "root", "--yes").Fails(t, 2, "--key-file")
 	west.CLI("ca", "taint", "root", "--yes", "--key-file", filepath.Join(west.Dir, "identity", "seal.key")).Fails(t, 1, "expected the recovery key")
-	prints(f, west, "no longer downgrade to 0.1", "ca", "status") // so nothing has begun
+	if audit := west.CLI("audit").OK(t).Out; strings.Contains(audit, "ca-rotate") {
+		t.Errorf("expected no change of the CA, found:\n%s", audit)
+	}
 
 	f.Pipe("y\n", "ca", "set", "--root", "180d", "--blocked", "Sat, Sun 22:00-06:00", "--socket", west.Sock).OK(t)
 	prints(f, west, `root 180d, CA 30d \(replaced every 7d12h\).*\nblocked: sat,sun 22:00-06:00`, "ca", "status")

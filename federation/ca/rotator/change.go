@@ -27,10 +27,7 @@ const (
 	handover                                    = "handover"
 )
 
-const (
-	changeTimeout   = 20 * time.Second
-	downgradeNotice = "After the first rotation you can no longer downgrade to 0.1."
-)
+const changeTimeout = 20 * time.Second
 
 // Change executes a "federator ca" command on the leader of the authority region, or a takeover on the local leader.
 func (r *Rotator) Change(ctx context.Context, change *pb.ChangeCARequest, actor, origin string) (*pb.ChangeCAResponse, error) {
@@ -102,7 +99,6 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 	if err := cmp.Or(permitted(req, r.Members.Self.Region), r.checkRegions(change), r.Region.CatchUp(ctx)); err != nil {
 		return nil, err
 	}
-	rotatedBefore := r.Certs.Plan().Begun
 	apply := r.changePlan
 	if change.GetAction() == takeover || taints(change, rotation.Root) {
 		apply = r.takeOver // a tainted (compromised) root is also replaced by the spare root
@@ -114,7 +110,7 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 		apply = r.handOver
 	}
 	r.deciding.Lock()
-	answer, plan, err := apply(ctx, req)
+	answer, err := apply(ctx, req)
 	r.deciding.Unlock()
 	if err != nil {
 		return nil, err
@@ -122,9 +118,6 @@ func (r *Rotator) Decide(ctx context.Context, req *pb.ForwardCAChangeRequest) (*
 	answer.Plan = append(answer.Plan, orderOf(change).Risks()...) // answer.Plan is text for the operator, unlike the rotation plan
 	if !change.GetDryRun() && len(answer.GetPlan()) > 0 {
 		r.finishChange(ctx)
-	}
-	if plan.Begun && !rotatedBefore {
-		answer.Plan = append(answer.Plan, downgradeNotice)
 	}
 	return &pb.ForwardCAChangeResponse{Answer: answer, Trust: r.Certs.TrustFor(&pb.SignedTrust{})}, nil
 }
@@ -156,14 +149,14 @@ func (r *Rotator) checkRegions(c *pb.ChangeCARequest) error {
 	return nil
 }
 
-func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, error) {
 	change := req.GetChange()
 	if r.authority() != r.Members.Self.Region || !r.Authority.MaySign() {
-		return nil, nil, failedPrecondition("region %s is not acting as the authority region at the moment; see federator check", r.Members.Self.Region)
+		return nil, failedPrecondition("region %s is not acting as the authority region at the moment; see federator check", r.Members.Self.Region)
 	}
 	rev, err := r.revise()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for _, s := range r.world(rev.plan, rev.now).FollowRegistry() { // a region may have just joined
 		rev.plan.Apply(s, rev.now)
@@ -173,13 +166,13 @@ func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest
 	}
 	effects, err := rev.apply(change)
 	if err != nil {
-		return nil, nil, rpc.Error(codes.InvalidArgument, refusal, err.Error())
+		return nil, rpc.Error(codes.InvalidArgument, refusal, err.Error())
 	}
 	if change.GetAction() == taint {
 		effects = slices.Concat(effects, r.DescribeRevocations(rev.plan), r.world(rev.plan, rev.now).TaintRisk(change.GetRegion()))
 	}
 	if change.GetDryRun() {
-		return &pb.ChangeCAResponse{Plan: effects}, rev.plan, nil
+		return &pb.ChangeCAResponse{Plan: effects}, nil
 	}
 	rev.entries = entriesOf(req, effects)
 	err = r.commit(ctx, rev)
@@ -188,7 +181,7 @@ func (r *Rotator) changePlan(ctx context.Context, req *pb.ForwardCAChangeRequest
 		delete(r.reports, change.GetRegion())
 		r.mu.Unlock()
 	}
-	return &pb.ChangeCAResponse{Plan: effects}, rev.plan, err
+	return &pb.ChangeCAResponse{Plan: effects}, err
 }
 
 func (d *draft) apply(c *pb.ChangeCARequest) ([]string, error) {

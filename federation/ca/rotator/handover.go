@@ -82,33 +82,33 @@ func (r *Rotator) checkHandover(plan *rotation.Plan, to string, since time.Time)
 }
 
 // handOver takes step 1.
-func (r *Rotator) handOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+func (r *Rotator) handOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, error) {
 	self, to := r.Members.Self.Region, req.GetChange().GetRegion()
 	if r.authority() != self || !r.Authority.MaySign() {
-		return nil, nil, failedPrecondition("region %s is not acting as the authority region at the moment; see federator check", self)
+		return nil, failedPrecondition("region %s is not acting as the authority region at the moment; see federator check", self)
 	}
 	rev, err := r.revise()
 	if err == nil {
 		err = r.checkHandover(rev.plan, to, time.Time{}) // a rotation may have begun since awaitHandover
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	advice := r.world(rev.plan, rev.now).RetirementAdvice(self, to)
 	effects := slices.Concat(rev.plan.HandOver(to), r.widerTrust(to))
 	answer := &pb.ChangeCAResponse{Plan: slices.Concat(effects, advice)}
 	if req.GetChange().GetDryRun() {
-		return answer, rev.plan, nil
+		return answer, nil
 	}
 	freeze := &state.HandOver{To: to}
 	if freeze.Secrets.Secrets, err = r.writesOf(rev); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := r.audited(ctx, entriesOf(req, effects), func() error { return r.Region.Write(ctx, freeze) }); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	r.Certs.LearnAgreed()
-	return answer, rev.plan, nil
+	return answer, nil
 }
 
 // widerTrust warns if the successor names regions that cannot reach the root yet.

@@ -100,9 +100,6 @@ func (r *Rotator) notes(plan *rotation.Plan) (notes []string) {
 	if warning := r.upstreamWarning(plan.Root.Active()); warning != "" {
 		notes = append(notes, constraintsNote(warning))
 	}
-	if !plan.Begun { // no key was rotated yet, so a downgrade is still possible
-		notes = append(notes, downgradeNotice)
-	}
 	return notes
 }
 

@@ -17,7 +17,7 @@ import (
 
 // takeOver activates the spare root, and makes the local region the authority. The command line calls it twice: a dry run returns
 // the encrypted spare key, and the second call brings that key back, decrypted with the operator's recovery key.
-func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, error) {
 	change := req.GetChange()
 	r.exchangeWithAll(ctx) // other regions may have received a newer plan before the authority region was lost
 	self := r.Members.Self.Region
@@ -25,11 +25,11 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	switch former := r.authority(); {
 	case r.Certs.IsRevoked() || r.Members.Removed(self, r.Region.About().Epoch):
 		// A removed region must not take over. Its trust list would revoke its own CA, so no region could talk to the new authority.
-		return nil, nil, failedPrecondition("region %s was removed from the federation; run this in a region that is a member", self)
+		return nil, failedPrecondition("region %s was removed from the federation; run this in a region that is a member", self)
 	case former == self && !stolen && r.Authority.HoldsRoot():
-		return nil, nil, failedPrecondition("region %s is the authority region already; if the root was stolen, run federator ca taint root", self)
+		return nil, failedPrecondition("region %s is the authority region already; if the root was stolen, run federator ca taint root", self)
 	case former != self && !change.GetForce() && r.Authority.Answers(former):
-		return nil, nil, failedPrecondition("the authority region %s still answers; for a planned move, run there: federator ca handover NEW-REGION; to take over anyway, pass --force", former)
+		return nil, failedPrecondition("the authority region %s still answers; for a planned move, run there: federator ca handover NEW-REGION; to take over anyway, pass --force", former)
 	}
 	rev := &revision{ // collects the new plan and secrets, which moveAuthority writes to Raft
 		rootGeneration:    r.secret(keystore.SecretRoot).Generation,
@@ -46,19 +46,19 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	effects, err := rev.plan.TakeOver(self, order, stolen, rev.now) // effects describes the change to the operator
 	switch {
 	case err != nil:
-		return nil, nil, failedPrecondition("%v", err)
+		return nil, failedPrecondition("%v", err)
 	case sealedSpare == nil:
-		return nil, nil, failedPrecondition("region %s has not received the spare root; run this in another region, with --force if the authority region still answers", self)
+		return nil, failedPrecondition("region %s has not received the spare root; run this in another region, with --force if the authority region still answers", self)
 	}
 	if change.GetDryRun() {
-		return &pb.ChangeCAResponse{Plan: effects, SealedSpare: sealedSpare}, rev.plan, nil
+		return &pb.ChangeCAResponse{Plan: effects, SealedSpare: sealedSpare}, nil
 	}
 	// Omit the underlying errors, because they may quote the key.
 	if json.Unmarshal(change.GetSpareKey(), &rev.rootSecret) != nil || rev.useRoot(rev.plan.Root.Active()) != nil {
-		return nil, nil, failedPrecondition("expected the key of the spare root %s, found another; run the command again", rev.plan.Root.Active().ID.Short())
+		return nil, failedPrecondition("expected the key of the spare root %s, found another; run the command again", rev.plan.Root.Active().ID.Short())
 	}
 	rev.entries = entriesOf(req, effects)
-	return &pb.ChangeCAResponse{Plan: effects}, rev.plan, r.moveAuthority(ctx, rev, r.inheritedRegistry(rev), rotation.TakeoverLead)
+	return &pb.ChangeCAResponse{Plan: effects}, r.moveAuthority(ctx, rev, r.inheritedRegistry(rev), rotation.TakeoverLead)
 }
 
 // inheritedRegistry returns the registry with which a takeover begins. That is normally the copy of the former authority region's.
@@ -78,7 +78,7 @@ func (r *Rotator) inheritedRegistry(rev *revision) []*catalog.Region {
 			Epoch:        max(history.Epoch, r.Members.Catalog.Version(history.Region).Epoch),
 			Founder:      ca.ID.String(), // the founder's key is unknown, and no join may match this one
 			Intermediate: ca.Certificate,
-			Since:        rev.now,
+			Since:        rev.now.Add(-time.Hour), // unknown, but a region that has just joined would count as reachable
 		}
 		for _, replica := range slices.Concat(r.Members.Seeds, r.Members.Of(region.Name)) {
 			if replica.Region == region.Name && replica.Cluster != "" { // of a replica that has only called, just the address is known

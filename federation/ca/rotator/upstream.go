@@ -14,7 +14,7 @@ import (
 
 // rootCSR returns the request with which an upstream CA, such as a company's PKI, certifies the next root. Its key stays the same
 // until a certificate is imported, which may take weeks.
-func (r *Rotator) rootCSR(ctx context.Context, req *pb.ForwardCAChangeRequest, rev *revision) (*pb.ChangeCAResponse, *rotation.Plan, error) {
+func (r *Rotator) rootCSR(ctx context.Context, req *pb.ForwardCAChangeRequest, rev *revision) (*pb.ChangeCAResponse, error) {
 	answer := &pb.ChangeCAResponse{}
 	key, err := identity.ParseKey(rev.rootSecret.Requested)
 	if err != nil { // no request is open
@@ -27,11 +27,11 @@ func (r *Rotator) rootCSR(ctx context.Context, req *pb.ForwardCAChangeRequest, r
 			err = r.commit(ctx, rev)
 		}
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	answer.Request, err = identity.NewRootRequest(r.Members.TrustDomain, key)
-	return answer, rev.plan, err
+	return answer, err
 }
 
 // importRoot makes the requested key the next root. Because it is a new root, the upstream CA may have changed its subject.
