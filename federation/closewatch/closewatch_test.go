@@ -179,15 +179,21 @@ func TestWatchReactsToFaults(t *testing.T) {
 
 // On a starved machine, a process can run for seconds while one of its goroutines does not.
 func TestWatchDoesNotBlameARegionForItsOwnDelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := watchEast(t, faults{}, false)
-		n.set(faults{replicasSilent: true})
-		n.stall.Store(int64(4 * time.Second))
-		time.Sleep(5 * time.Second)
-		if n.stages.DeleteLabelValues("east", "detour") {
-			t.Error("the watch has taken a detour, although the endpoints answered every probe")
-		}
-	})
+	for _, probeInFlight := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := watchEast(t, faults{}, false)
+			n.set(faults{replicasSilent: true})
+			if probeInFlight {
+				n.StreamBroke("east")
+				synctest.Wait()
+			}
+			n.stall.Store(int64(4 * time.Second))
+			time.Sleep(5 * time.Second)
+			if n.stages.DeleteLabelValues("east", "detour") {
+				t.Errorf("with a probe in flight (%t): a detour, although the endpoints answered every probe", probeInFlight)
+			}
+		})
+	}
 }
 
 // Between the detour and the verdict, the traffic must not return.

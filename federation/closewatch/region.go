@@ -174,7 +174,15 @@ func (w *watch) noteReply() {
 
 // vouch passes on evidence from a given time, unless there is later evidence.
 func (w *watch) vouch(at time.Time) {
-	if at.After(w.evidence) && w.silence.Vouch(time.Since(at)) {
+	if !at.After(w.evidence) {
+		return
+	}
+	// The silence leaves out the watch's pauses, so the age must too. Otherwise a pause makes fresh evidence look too old to count.
+	age := time.Since(at)
+	if passed := time.Since(w.evidence); passed > w.silence.Silence() {
+		age = time.Duration(float64(age) * float64(w.silence.Silence()) / float64(passed))
+	}
+	if w.silence.Vouch(age) {
 		w.evidence = at
 	}
 }
