@@ -2,7 +2,7 @@
 // Keep the modules that both use at the same versions, so that CI compiles them only once.
 module github.com/federator/federator/test/conformance
 
-go 1.26.0
+go 1.27.0
 
 require (
 	sigs.k8s.io/gateway-api v1.6.3

@@ -58,7 +58,7 @@ func printExternalAuth(a *traffic.ExternalAuth) gateway.HTTPRouteFilter {
 		out.GRPCAuthConfig = &gateway.GRPCAuthConfig{AllowedRequestHeaders: a.GRPC.AllowedHeaders}
 	}
 	if a.ForwardBody != nil {
-		out.ForwardBody = &gateway.ForwardBodyConfig{MaxSize: uint16(a.ForwardBody.MaxSize)}
+		out.ForwardBody = &gateway.ForwardBodyConfig{MaxSize: int32(a.ForwardBody.MaxSize)}
 	}
 	return gateway.HTTPRouteFilter{Type: gateway.HTTPRouteFilterExternalAuth, ExternalAuth: out}
 }
