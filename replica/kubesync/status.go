@@ -10,9 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/sets"
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
-	"sigs.k8s.io/gateway-api/pkg/features"
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress"
@@ -197,20 +195,4 @@ func policyConditions(verdicts []traffic.Status) []metav1.Condition {
 	slices.Sort(warnings)
 	message := strings.Join(slices.Compact(warnings), ". ")
 	return []metav1.Condition{accepted, {Type: conditionWarning, Status: metav1.ConditionTrue, Reason: "PartlyIgnored", Message: message}}
-}
-
-// supportedFeatures returns the features of a GatewayClass's status, in order. The conformance suite tests each of them.
-// The sets grow with the module gateway-api, so run that suite after an upgrade.
-func supportedFeatures() (supported []gateway.SupportedFeature) {
-	names := features.SetsToNamesSet(
-		features.GatewayCoreFeatures, features.GatewayExtendedFeatures, features.ReferenceGrantCoreFeatures,
-		features.HTTPRouteCoreFeatures, features.HTTPRouteExtendedFeatures,
-		features.GRPCRouteCoreFeatures, features.GRPCRouteExtendedFeatures,
-		features.TLSRouteCoreFeatures, features.TLSRouteExtendedFeatures,
-		features.BackendTLSPolicyCoreFeatures, features.BackendTLSPolicyExtendedFeatures,
-	).Insert(features.SupportTCPRoute)
-	for _, name := range sets.List(names) {
-		supported = append(supported, gateway.SupportedFeature{Name: gateway.FeatureName(name)})
-	}
-	return supported
 }

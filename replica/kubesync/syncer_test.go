@@ -353,7 +353,7 @@ func TestATrafficPolicyReachesTheRouteOfAGateway(t *testing.T) {
 func TestSupportedVersion(t *testing.T) {
 	scenario(t, func(h *harness) {
 		h.expect("GatewayClass", "federator", "1 SupportedVersion=True")
-		for version, want := range map[string]string{"v1.7.1": "False", "v1.6.9": "True", "": "False", "v2.0.0": "False"} {
+		for version, want := range map[string]string{"v1.8.0": "False", "v1.7.9": "True", "v1.6.3": "True", "": "False", "v2.0.0": "False"} {
 			h.bundleVersion.Store(&version)
 			h.Pass(2 * versionsEvery)
 			h.expect("GatewayClass", "federator", "1 Accepted=True", "1 SupportedVersion="+want)
