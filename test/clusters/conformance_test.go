@@ -29,7 +29,7 @@ func meshConformance(t *testing.T, f *federation, c *cluster) {
 	goIn(t, root+"/test/conformance/mesh", "test", "-c", "-o", dir+"/suite")
 	f.loadImage(t, buildEcho(t))
 	c.deleteAfter(t, "gateway-conformance-mesh", "gateway-conformance-mesh-consumer")
-	crds := filepath.Join(moduleDir(t, root, "sigs.k8s.io/gateway-api"), "config/crd/standard")
+	crds := filepath.Join(moduleDir(t, root+"/test/conformance", "sigs.k8s.io/gateway-api"), "config/crd/standard")
 	for _, kind := range []string{"httproutes", "grpcroutes", "referencegrants"} {
 		_, err := f.world.Kubectl(t.Context(), c.name, "apply", "--server-side", "-f", crds+"/gateway.networking.k8s.io_"+kind+".yaml")
 		must.OK(t, err)

@@ -4,11 +4,11 @@ package clusters
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -33,13 +33,17 @@ func (f *federation) installIngress(t *testing.T, c *cluster) {
 	must.OK(t, err)
 }
 
-// installGatewayAPI applies the CRDs of a channel.
+// installGatewayAPI applies the CRDs of a channel. They have the version of the conformance suite, which accepts no other.
 func (c *cluster) installGatewayAPI(ctx context.Context, channel string) error {
-	module, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output()
-	if err != nil {
-		return fmt.Errorf("find the Gateway API's module: %w", err)
+	var module struct{ Dir string }
+	out, err := exec.CommandContext(ctx, "go", "-C", root+"/test/conformance", "mod", "download", "-json", "sigs.k8s.io/gateway-api").Output()
+	if err == nil {
+		err = json.Unmarshal(out, &module)
 	}
-	files, err := filepath.Glob(filepath.Join(strings.TrimSpace(string(module)), "config/crd", channel, gateway.GroupName+"_*s.yaml"))
+	if err != nil {
+		return fmt.Errorf("download the Gateway API's module: %w", err)
+	}
+	files, err := filepath.Glob(filepath.Join(module.Dir, "config/crd", channel, gateway.GroupName+"_*s.yaml"))
 	if err != nil {
 		return err
 	}
