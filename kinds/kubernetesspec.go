@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/internal/yamlfile"
 )
@@ -70,6 +71,11 @@ func (d *Document) kubernetesFields(to reflect.Value) (fields []yamlfile.Field) 
 				}
 			}))
 		}
+	}
+	if to.Type() == reflect.TypeFor[gateway.SessionPersistence]() {
+		// The Gateway API had these fields until 1.6. The whole section is ignored, with a warning.
+		ignore := func(*yaml.Node, string) {}
+		fields = append(fields, yamlfile.Optional("sessionName", ignore), yamlfile.Optional("cookieConfig", ignore))
 	}
 	return fields
 }

@@ -198,6 +198,19 @@ func TestAnOversizedRouteIsRefused(t *testing.T) {
 	}
 }
 
+func TestSessionPersistenceIsIgnoredInTheFormsOfGatewayAPI16And17(t *testing.T) {
+	for _, fields := range []string{
+		"type: Cookie, sessionName: a, cookieConfig: {lifetimeType: Session}",
+		"type: Cookie, cookie: {name: a, path: /, lifetimeType: Session}",
+		"type: Header, header: {name: a}",
+	} {
+		l := load(httpRouteWith("sessionPersistence: {" + fields + "}"))
+		if len(l.Errors) > 0 || !strings.Contains(fmt.Sprint(l.Warnings), "sessionPersistence: ignored") {
+			t.Errorf("%s: found the errors %v and the warnings %v", fields, l.Errors, l.Warnings)
+		}
+	}
+}
+
 func TestSettingsWithoutEffectCauseWarnings(t *testing.T) {
 	l := load(gatewayHeader("HTTPRoute") + `  parentRefs:
   - {name: ingress, kind: Other}

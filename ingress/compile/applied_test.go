@@ -1,7 +1,9 @@
 package compile
 
 import (
+	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/federator/federator/catalog"
@@ -32,6 +34,25 @@ func TestAnEdgePolicyOfALaterReleaseIsInvalidAndKeepsItsTargets(t *testing.T) {
 	}
 	if secrets := batch.Policies[0].Spec.(*edgepolicy.Policy).Secrets(); len(secrets) > 0 {
 		t.Errorf("expected nothing but the targets, found the Secrets %q", secrets)
+	}
+}
+
+func TestAStoredGatewayWithAnUnimplementedFieldIsRefused(t *testing.T) {
+	const listener = `"name":"a","port":80,"protocol":"HTTP"`
+	for field, spec := range map[string]string{
+		"listeners[0].filters":     `"listeners":[{` + listener + `,"filters":{"requests":[{"type":"ExternalAuth"}]}}]`,
+		"addresses[0].routability": `"listeners":[{` + listener + `}],"addresses":[{"routability":"Cluster"}]`,
+	} {
+		var batch Batch
+		o := appliedObject(StoredGateway, "shop/public", `{"gatewayClassName":"federator",`+spec+`}`)
+		add(&batch, o.ObjectKey, o)
+		source := New(Config{}).Operator()
+		source.Apply(batch)
+		source.SetReady()
+		status, _ := json.Marshal(source.Status(keyOf(Gateway, "shop", "public")))
+		if !strings.Contains(string(status), "does not support the field "+field) {
+			t.Errorf("%s is not refused: %s", field, status)
+		}
 	}
 }
 

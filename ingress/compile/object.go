@@ -113,6 +113,7 @@ func (s *Source) newObject(from metav1.Object) *object {
 	default:
 		panic(fmt.Sprintf("compile: %T is not an object of the Gateway API", from))
 	}
+	o.unknown = gatewayapi.Unimplemented(o.value)
 	return o
 }
 

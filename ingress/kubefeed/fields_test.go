@@ -21,7 +21,6 @@ import (
 	"github.com/federator/federator/ingress/kubefeed"
 	"github.com/federator/federator/test/support/crdfields"
 	"github.com/federator/federator/test/support/gatewaycluster"
-	"github.com/federator/federator/test/support/suite"
 )
 
 type fixture struct {
@@ -125,10 +124,9 @@ var notCompiled = regexp.MustCompile(`^(` + strings.Join([]string{
 // unsupported matches a message that says that a setting is not supported, as opposed to incomplete.
 var unsupported = regexp.MustCompile(`not support|ignored|requires type|requires the field`)
 
-// TestEveryField sets each field of the newest Gateway API, and in each object a field that does not exist yet. Each must change
+// TestEveryField sets each field of the Gateway API, and in each object a field that does not exist yet. Each must change
 // what the Envoys get, or make a condition false.
 func TestEveryField(t *testing.T) {
-	suite.Long.Require(t) // it downloads a module
 	schemas, c := crdfields.GatewayAPI(t), newCluster(t)
 	valid := c.outcome()
 	if len(valid.refusals) > 0 || len(valid.gateways) != 1 {

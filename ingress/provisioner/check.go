@@ -177,7 +177,7 @@ func (s *Snapshot) examineKinds(e *feature.Examination, facts *installed.Facts) 
 		severity = feature.Warning
 	}
 	if len(missing) > 0 {
-		e.Note(severity, codeIngressCRDs, "the CustomResourceDefinitions of the Gateway API 1.6",
+		e.Note(severity, codeIngressCRDs, "the CustomResourceDefinitions of the Gateway API",
 			"no current version of "+strings.Join(missing, ", "),
 			"to use these kinds, install the Gateway API's standard channel (docs/ingress.md); no restart is needed")
 	}

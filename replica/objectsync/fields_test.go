@@ -18,7 +18,6 @@ import (
 	"github.com/federator/federator/kinds/egress"
 	"github.com/federator/federator/replica/v1alpha1"
 	"github.com/federator/federator/test/support/crdfields"
-	"github.com/federator/federator/test/support/suite"
 )
 
 func convertSpec(k *kind, spec any) *item {
@@ -89,7 +88,6 @@ func TestFutureFieldOfOwnKinds(t *testing.T) {
 // TestEveryFieldOfServiceRoutes is like the test of package kubefeed, for routes whose parent is a Service. Each field must change
 // the stored route, or cause an error or a warning.
 func TestEveryFieldOfServiceRoutes(t *testing.T) {
-	suite.Long.Require(t) // it downloads a module
 	schemas := crdfields.GatewayAPI(t)
 	var fixtures []struct {
 		Kind string

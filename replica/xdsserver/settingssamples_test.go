@@ -32,8 +32,9 @@ var samples = map[string]string{
 
 	"HTTPRouteTimeouts.request": `[5s, 6s]`, "HTTPRouteTimeouts.backendRequest": `[1s, 2s]`,
 	"HTTPRouteRetry.codes": `[[502], [503]]`, "HTTPRouteRetry.attempts": `[1, 3]`, "HTTPRouteRetry.backoff": `[10ms, 20ms]`,
-	"SessionPersistence.sessionName": `[a, b]`, "SessionPersistence.absoluteTimeout": `[1s, 2s]`, "SessionPersistence.idleTimeout": `[1s, 2s]`,
+	"SessionPersistence.absoluteTimeout": `[1s, 2s]`, "SessionPersistence.idleTimeout": `[1s, 2s]`,
 	"SessionPersistence.type": `[Cookie, Header]`, "CookieConfig.lifetimeType": `[Session, Permanent]`,
+	"CookieConfig.name": `[a, b]`, "CookieConfig.path": `[/a, /b]`, "HeaderConfig.name": `[a, b]`,
 
 	"ReferenceGrantFrom.group": `[gateway.networking.k8s.io, example.org]`, "ReferenceGrantFrom.kind": `[HTTPRoute, GRPCRoute]`,
 	"ReferenceGrantFrom.namespace": `["n", b]`, "ReferenceGrantTo.group": `["", example.org]`, "ReferenceGrantTo.kind": `[Service, Secret]`,

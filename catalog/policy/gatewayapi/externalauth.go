@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"math"
 	"slices"
 
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
@@ -31,7 +32,7 @@ func (c *converter) externalAuth(at string, written *gateway.HTTPExternalAuthFil
 		a.GRPC = &traffic.GRPCAuth{AllowedHeaders: texts(g.AllowedRequestHeaders)}
 	}
 	if body := written.ForwardBody; body != nil {
-		a.ForwardBody = &traffic.ForwardBody{MaxSize: uint32(body.MaxSize)}
+		a.ForwardBody = &traffic.ForwardBody{MaxSize: c.number(at+".forwardBody.maxSize", int(body.MaxSize), 0, math.MaxUint16)}
 	}
 	return a
 }

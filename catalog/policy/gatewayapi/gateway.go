@@ -32,6 +32,7 @@ func Listeners(entries []gateway.ListenerEntry) []gateway.Listener {
 // ValidateGateway returns everything that is wrong with the spec of a Gateway in a file.
 func ValidateGateway(spec *gateway.GatewaySpec) Problems {
 	var c converter
+	c.refuseUnimplemented(spec)
 	c.listeners(spec.Listeners)
 	if c.count("addresses", len(spec.Addresses), 0, maxList) {
 		for i, address := range spec.Addresses {
@@ -61,8 +62,15 @@ func ValidateListenerSet(spec *gateway.ListenerSetSpec) Problems {
 		c.fail("parentRef", "expected a Gateway of group %s", gateway.GroupName)
 	}
 	c.objectName("parentRef", ref.Namespace, ref.Name)
+	c.refuseUnimplemented(spec)
 	c.listeners(Listeners(spec.Listeners))
 	return c.Problems
+}
+
+func (c *converter) refuseUnimplemented(spec any) {
+	for _, field := range Unimplemented(spec) {
+		c.fail(field, "federator does not support this field, and ignoring it could admit traffic; remove it")
+	}
 }
 
 // DropIgnored removes the fields of which the validation warns that they are ignored. spec points to any spec.

@@ -13,8 +13,9 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// UnknownFields has the paths of the fields of a spec that this release cannot read, such as "listeners[0].filters". They come
-// from a newer Gateway API. Any of them may restrict traffic, so the part that has one must not be served.
+// UnknownFields has the paths of the fields of a spec that this release does not implement, such as "listeners[0].filters".
+// They come from a newer Gateway API, or are listed by [Unimplemented]. Any of them may restrict traffic, so the part that has
+// one must not be served.
 type UnknownFields []string
 
 // wholeSpec stands for a field whose place is not known.
@@ -39,7 +40,30 @@ func Decode(written, into any) (unknown UnknownFields) {
 			unknown = append(unknown, path)
 		}
 	}
-	return unknown
+	return append(unknown, Unimplemented(into)...)
+}
+
+// Unimplemented returns the fields of a spec that the Gateway API's types can hold, and that federator does not implement.
+// spec points to any spec.
+func Unimplemented(spec any) (fields UnknownFields) {
+	var listeners []gateway.Listener
+	switch spec := spec.(type) {
+	case *gateway.GatewaySpec:
+		listeners = spec.Listeners
+		for i, address := range spec.Addresses {
+			if address.Routability != gateway.GatewayAddressRoutabilityDefault {
+				fields = append(fields, index("addresses", i)+".routability")
+			}
+		}
+	case *gateway.ListenerSetSpec:
+		listeners = Listeners(spec.Listeners)
+	}
+	for i, l := range listeners {
+		if l.Filters != nil {
+			fields = append(fields, index("listeners", i)+".filters")
+		}
+	}
+	return fields
 }
 
 // In returns the fields within one entry of a list.

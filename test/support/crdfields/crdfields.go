@@ -2,10 +2,9 @@
 package crdfields
 
 import (
-	"archive/zip"
-	"encoding/json"
 	"io/fs"
 	"maps"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -14,9 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 )
-
-// newestGatewayAPI is the newest release. It may need a newer Go than this module, because only its CRDs are read.
-const newestGatewayAPI = "sigs.k8s.io/gateway-api@v1.7.1"
 
 // Future is the name of a field that no CRD has.
 const Future = "futureField"
@@ -30,21 +26,13 @@ type Schema struct {
 	Enum                 []any
 }
 
-// GatewayAPI returns the schemas of the specs in the experimental channel of the newest Gateway API, by kind.
+// GatewayAPI returns the schemas of the specs in the experimental channel of the Gateway API in go.mod, by kind.
 func GatewayAPI(t *testing.T) map[string]Schema {
-	download := exec.Command("go", "mod", "download", "-json", newestGatewayAPI)
-	download.Dir = t.TempDir()
-	output, _ := download.Output() // it fails after the download if the module needs a newer Go
-	var module struct{ Zip string }
-	if err := json.Unmarshal(output, &module); err != nil || module.Zip == "" {
-		t.Fatalf("download %s: %v\n%s", newestGatewayAPI, err, output)
-	}
-	archive, err := zip.OpenReader(module.Zip)
+	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("find the Gateway API's module: %v", err)
 	}
-	defer archive.Close()
-	return Read(t, archive, newestGatewayAPI+"/config/crd/experimental/gateway.networking.k8s.io_*s.yaml")
+	return Read(t, os.DirFS(strings.TrimSpace(string(dir))), "config/crd/experimental/gateway.networking.k8s.io_*s.yaml")
 }
 
 // Read returns the schemas of the specs in some files of CRDs, by kind.
