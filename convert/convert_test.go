@@ -164,7 +164,7 @@ func TestWhatCannotBeConvertedIsNamed(t *testing.T) {
 		{"consul", `{"service": {"name": "web", "port": 99999, "address": "10.0.0.1"}}`, "expected a port from 1 to 65535"},
 		{"consul", `service { name = `, "in JSON or HCL"},
 		{"consul", `{"service": {"name": "web", "port": "http", "address": "10.0.0.1"}}`, `a port from 1 to 65535, found "http"`},
-		{"consul", "\xff\xfe{\x00", "line 1: unexpected EOF"},
+		{"consul", "\xff\xfe{\x00", "line 1: unexpected end of JSON input"},
 		{"consul", `{"datacenter": "dc1"}`, "no service was found"},
 		{"prometheus", "- targets: ['10.0.0.1:9100']\n", "--name"},
 		{"prometheus", "- targets: ['node/1:9100']\n  labels: {job: node}\n", `found "node/1:9100"`},

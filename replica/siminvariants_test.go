@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/objects"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/test/support/must"
@@ -342,6 +343,8 @@ func (f *simFederation) lostWrite(authority *simNode, members []*simRegion, repo
 			mayBeLost[key] = true
 		case edited || current != nil && current.Version == w.object.Version:
 			// The write was replaced on purpose, or is in effect.
+		case deleted && f.endedByRemoval(&w.object):
+			mayBeLost[key] = true // the region that deleted it may not have known this write
 		case deleted && w.object.Deleted:
 			mayBeLost[key] = true // it has the intended result, and may have lost to another write before
 		case !reports.has(w.region, "write-lost", key.String()):
@@ -357,6 +360,17 @@ func (f *simFederation) lostWrite(authority *simNode, members []*simRegion, repo
 		}
 	}
 	return nil
+}
+
+// endedByRemoval reports whether an object is an evacuation or a maintenance that the removal of its region deletes on purpose.
+func (f *simFederation) endedByRemoval(o *catalog.Object) bool {
+	return slices.ContainsFunc(f.ledger.removals, func(r regionRemoval) bool {
+		region := &catalog.Region{Name: r.removed.name}
+		for _, c := range r.removed.clusters {
+			region.Clusters = append(region.Clusters, c.name)
+		}
+		return objects.OfRegion(region)(o)
+	})
 }
 
 // undoneRemoval returns an error if a removed region or a revoked key is trusted again, unless check reports that a takeover
