@@ -50,7 +50,7 @@ chart: ## regenerate the Helm chart in deploy/chart from the manifests, the CRDs
 dev: build ## three regions on this machine
 	@bin/federator dev
 
-clusters: ## three real Kubernetes clusters on this machine to try federator on, until Ctrl-C; NETWORKS=separate for gateways; root on Linux, see docs/kubernetes.md
+clusters: ## three real Kubernetes clusters on this machine to try federator on, until Ctrl-C; NETWORKS=separate for gateways; root on Linux, see docs/install/kubernetes.md
 	@$(PROGRESS) ./cmd/federator ./test/controlplane/up
 	@go build -o bin/clusters ./test/controlplane/up
 	@bin/clusters --envoy "$$(make -s envoy)" --networks $(or $(NETWORKS),flat)
@@ -132,7 +132,7 @@ THEN_HEADLINES = status=$$?; go run ./test/performance/headlines && exit $$statu
 
 # These flags replace the user's, which may turn off optimizations. BENCH_GOFLAGS= uses those of go env.
 BENCH_GOFLAGS = -trimpath
-bench-report: envoy ## the tables of docs/performance.md; needs nsd and dnsperf; ONLY=Edit: one measurement; RUNS=5: medians and ranges; SMALL=1: a trial run; AGAINST=COMMIT: list regressions
+bench-report: envoy ## the tables of docs/reference/measurements.md; needs nsd and dnsperf; ONLY=Edit: one measurement; RUNS=5: medians and ranges; SMALL=1: a trial run; AGAINST=COMMIT: list regressions
 	GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' -against '$(AGAINST)' -runs $(or $(RUNS),1) $(if $(SMALL),-small); \
 		$(THEN_HEADLINES)
 
@@ -145,12 +145,12 @@ lab: ## every scenario of the failure lab, into test/lab/README.md; FEDERATOR_SE
 soak: ## faults composed by a seed on one world, for SOAK (default 10m)
 	SOAK=$${SOAK:-10m} $(LAB) -v -run '^TestSoak$$' ./test/lab
 
-verdicts: ## region failure detection compared with memberlist, for VERDICTS (25m) of loss, jitter and starvation, into docs/performance.md
+verdicts: ## region failure detection compared with memberlist, for VERDICTS (25m) of loss, jitter and starvation, into docs/reference/measurements.md
 	VERDICTS=$${VERDICTS:-25m} $(LAB) -v -parallel 4 -run '^TestRegionsLiveWith' ./test/lab/verdicts
 
 CONSUL_VERSION = 1.7.3
 CONSUL = $(CACHE)/consul-$(CONSUL_VERSION)
-bench-consul: ## failover and costs compared with Consul from conda-forge, into docs/performance.md; takes 75 minutes; needs micromamba; SMALL=1: a trial run
+bench-consul: ## failover and costs compared with Consul from conda-forge, into docs/reference/measurements.md; takes 75 minutes; needs micromamba; SMALL=1: a trial run
 	@[ -x "$(CONSUL)/bin/consul" ] || { packages=$$(mktemp -d) && trap 'rm -rf "$$packages"' EXIT && \
 		micromamba create --yes --quiet --no-rc --root-prefix "$$packages" --prefix "$(CONSUL)" --override-channels --channel conda-forge consul=$(CONSUL_VERSION) >&2; }
 	GOFLAGS='$(BENCH_GOFLAGS)' FEDERATOR_CONSUL="$(CONSUL)/bin/consul" FEDERATOR_PERFORMANCE=$(if $(SMALL),small,1) \

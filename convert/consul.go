@@ -73,7 +73,7 @@ func (c *conversion) consul(input *value) error {
 	}
 	if checked {
 		r.remark(nil, "unlike in Consul, an answer contains all endpoints of a service if all fail their check (panic mode). "+
-			"If only the primary of a service passes its check, set panicThresholdPercent: 0 in a policy for that service (docs/consul.md)")
+			"If only the primary of a service passes its check, set panicThresholdPercent: 0 in a policy for that service (docs/migrate/consul.md)")
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ var instanceRules = keyRules{
 	},
 }
 
-const meshLeftOut = "its service mesh settings (connect) are left out: for mTLS and allowed callers, see docs/xds.md"
+const meshLeftOut = "its service mesh settings (connect) are left out: for mTLS and allowed callers, see docs/mesh/machines.md"
 
 // instance is one registration of a Consul service.
 type instance struct {

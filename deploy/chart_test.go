@@ -302,7 +302,7 @@ func TestEveryChartValueIsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../docs/helm.md")
+	page, err := os.ReadFile("../docs/reference/installation.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -310,10 +310,10 @@ func TestEveryChartValueIsDocumented(t *testing.T) {
 	if err := yaml.Unmarshal(text, &values); err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(string(page), "\n## Values\n")
+	_, table, _ := strings.Cut(string(page), "\n## Helm values\n")
 	for key := range values {
 		if !strings.Contains(table, "`"+key+"`") && !strings.Contains(table, "`"+key+".") {
-			t.Errorf("the table of values in docs/helm.md lacks %s", key)
+			t.Errorf("the table of values in docs/reference/installation.md lacks %s", key)
 		}
 	}
 }

@@ -1,5 +1,5 @@
 // Package dns is the authoritative DNS server of a replica. It serves one zone over UDP and TCP,
-// and answers with the nearest healthy endpoints of each service. docs/dns.md describes its
+// and answers with the nearest healthy endpoints of each service. docs/reference/dns.md describes its
 // behavior for users.
 //
 // # Names

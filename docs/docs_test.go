@@ -45,13 +45,13 @@ func blocks(text, language string) []string {
 }
 
 func TestEveryExampleIsValid(t *testing.T) {
-	services := blocks(section(t, page(t, "objects.md"), "The services file"), "yaml")
-	for _, example := range append(services, blocks(page(t, "getting-started.md"), "yaml")...) {
+	services := blocks(section(t, page(t, "reference/objects.md"), "The services file"), "yaml")
+	for _, example := range append(services, blocks(page(t, "install/machines.md"), "yaml")...) {
 		if _, err := file.Parse([]byte(example), "west-1"); err != nil {
 			t.Errorf("%v\n%s", err, example)
 		}
 	}
-	for _, example := range blocks(page(t, "configuration.md"), "yaml") {
+	for _, example := range blocks(page(t, "reference/configuration.md"), "yaml") {
 		path := filepath.Join(t.TempDir(), "config.yaml")
 		if err := os.WriteFile(path, []byte(example), 0o600); err != nil {
 			t.Fatal(err)
@@ -69,14 +69,14 @@ func TestEveryExampleIsValid(t *testing.T) {
 // pages returns every page: the manual, those at the root, and those beside the code.
 func pages(t *testing.T) []string {
 	t.Helper()
-	all, err := filepath.Glob("*.md")
+	all, err := filepath.Glob("*/*.md")
 	if err != nil || len(all) == 0 {
 		t.Fatal("no pages", err)
 	}
-	return append(all, "../README.md", "../ARCHITECTURE.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md",
+	return append(all, "README.md", "../README.md", "../ARCHITECTURE.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md",
 		"../xds/DESIGN.md", "../mesh/DESIGN.md", "../ingress/DESIGN.md", "../kube/DESIGN.md",
 		"../federation/DESIGN.md", "../federation/REPLICATION.md", "../federation/TRUST.md", "../identity/DESIGN.md",
-		"../failover/rollout/DESIGN.md", "../convert/istio/README.md", "../deploy/README.md", "example/softhsm.md", "../test/README.md",
+		"../failover/rollout/DESIGN.md", "../convert/istio/README.md", "../deploy/README.md", "../test/README.md",
 		"../locality/DESIGN.md", "../signals/DESIGN.md", "../convert/README.md", "../test/release/README.md",
 		"../test/performance/README.md", "../test/SIMULATIONS.md", "../test/conformance/README.md", "../test/lab/README.md", "../test/release/RECORD.md")
 }
@@ -107,10 +107,22 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 	}
 }
 
+// A reader must find each page in one step.
+func TestTheContentsListEveryPage(t *testing.T) {
+	contents := page(t, "README.md")
+	for _, path := range pages(t) {
+		folder := filepath.Dir(path)
+		inManual := folder != "." && folder != "example" && !strings.HasPrefix(folder, "..")
+		if inManual && !strings.Contains(contents, "]("+path+")") {
+			t.Errorf("README.md does not link to %s", path)
+		}
+	}
+}
+
 func TestEveryLinkInTheProgramLeadsSomewhere(t *testing.T) {
 	targets := strings.Split(strings.TrimSpace(page(t, "testdata/released-links.txt")), "\n")[1:]
 	program := page(t, "../deploy/monitoring/rules.yaml") + productSources(t)
-	for _, m := range regexp.MustCompile(`\bdocs/([a-z-]+\.md(?:#[a-z0-9-]+)?)`).FindAllStringSubmatch(program, -1) {
+	for _, m := range regexp.MustCompile(`\bdocs/([a-z/-]+\.md(?:#[a-z0-9-]+)?)`).FindAllStringSubmatch(program, -1) {
 		targets = append(targets, m[1])
 	}
 	for _, target := range unique(targets) {

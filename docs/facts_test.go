@@ -19,8 +19,8 @@ func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
 		t.Fatal("replica/ready.go does not say how long DNS waits")
 	}
 	for name, want := range map[string]string{
-		"upgrades.md": fmt.Sprintf("understands protocols %d to %d", state.MinProtocol, state.Protocol),
-		"dns.md":      fmt.Sprintf("a replica also waits up to %s s for the other regions", waits[1]),
+		"install/upgrade.md": fmt.Sprintf("understands protocols %d to %d", state.MinProtocol, state.Protocol),
+		"reference/dns.md":   fmt.Sprintf("a replica also waits up to %s s for the other regions", waits[1]),
 	} {
 		if text := strings.Join(strings.Fields(page(t, name)), " "); !strings.Contains(text, want) {
 			t.Errorf("%s: expected %q", name, want)
@@ -31,7 +31,11 @@ func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
 // What operators read in a log they look for in the manual.
 func TestMessagesThatTheRunbooksQuoteAreThoseOfTheProgram(t *testing.T) {
 	program := productSources(t)
-	text := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page(t, "operations.md"), "")
+	var runbooks string
+	for _, name := range []string{"recover", "recover-replica", "recover-source", "backup", "replicas"} {
+		runbooks += page(t, "operate/"+name+".md")
+	}
+	text := regexp.MustCompile("(?s)```.*?```").ReplaceAllString(runbooks, "")
 	quoted := regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1)
 	if len(quoted) < 5 {
 		t.Fatalf("expected messages in quotes, found %q", quoted)
@@ -40,7 +44,7 @@ func TestMessagesThatTheRunbooksQuoteAreThoseOfTheProgram(t *testing.T) {
 	for _, q := range quoted {
 		for _, part := range filledIn.Split(q[1], -1) {
 			if part = strings.Trim(part, " :;,"); !strings.Contains(program, part) {
-				t.Errorf("operations.md quotes %q: the program does not say %q", q[1], part)
+				t.Errorf("a runbook quotes %q: the program does not say %q", q[1], part)
 			}
 		}
 	}

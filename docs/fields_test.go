@@ -39,7 +39,7 @@ func TestTheReferenceOfObjectsIsCurrent(t *testing.T) {
 		name := "`" + k.Name + "`"
 		if k.APIVersion == kinds.APIVersion {
 			name = "[" + name + "](#" + strings.ToLower(k.Name) + ")"
-			manual.Generated(t, "objects.md", k.Name, fieldTable(t, writtenSpec(k)), *update)
+			manual.Generated(t, "reference/objects.md", k.Name, fieldTable(t, writtenSpec(k)), *update)
 		}
 		if k.Kubernetes.Only {
 			continue
@@ -47,11 +47,11 @@ func TestTheReferenceOfObjectsIsCurrent(t *testing.T) {
 		names := "`" + strings.Join(append([]string{k.Plural}, k.Aliases...), "`, `") + "`"
 		table += manual.Row(name, names, map[bool]string{true: "yes", false: "no"}[k.Namespaced], string(k.Role))
 	}
-	manual.Generated(t, "objects.md", "kinds", table, *update)
+	manual.Generated(t, "reference/objects.md", "kinds", table, *update)
 }
 
 func TestTheReferenceOfTheConfigurationIsCurrent(t *testing.T) {
-	manual.Generated(t, "configuration.md", "fields", fieldTable(t, reflect.TypeFor[replica.Config]()), *update)
+	manual.Generated(t, "reference/configuration.md", "fields", fieldTable(t, reflect.TypeFor[replica.Config]()), *update)
 }
 
 // fieldTable describes the fields of a struct by their comments and their markers for CRDs.

@@ -27,6 +27,6 @@ func TestTheReferenceOfIstiosFieldsIsCurrent(t *testing.T) {
 			}
 			table += manual.Row(under, "`"+strings.ReplaceAll(row.Fields, " ", "`, `")+"`", result)
 		}
-		manual.Generated(t, "istio.md", kind.Name, table, *update)
+		manual.Generated(t, "reference/conversion.md", kind.Name, table, *update)
 	}
 }

@@ -31,11 +31,11 @@ func TestTheReferenceOfMetricsIsCurrent(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		table += rows[name]
 	}
-	manual.Generated(t, "alerts.md", "metrics", table, *update)
+	manual.Generated(t, "reference/metrics.md", "metrics", table, *update)
 }
 
 func TestEveryMetricThatAPageNamesExists(t *testing.T) {
-	listed := manual.FirstCells(page(t, "alerts.md"), metricName)
+	listed := manual.FirstCells(page(t, "reference/metrics.md"), metricName)
 	named := regexp.MustCompile("`(federator_[a-z0-9_]*[a-z0-9])[`{]")
 	for _, path := range pages(t) {
 		for _, m := range named.FindAllStringSubmatch(page(t, path), -1) {

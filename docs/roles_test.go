@@ -48,7 +48,7 @@ func TestWhoMayDoWhatIsAsTheManualSays(t *testing.T) {
 			}
 		}
 	}
-	who := section(t, page(t, "security.md"), "Roles and permissions")
+	who := section(t, page(t, "reference/security.md"), "Roles and permissions")
 	for _, role := range []string{"viewer", "operator", "admin"} {
 		_, row, found := strings.Cut(who, "| operator, role `"+role+"` |")
 		if !found {
@@ -59,6 +59,6 @@ func TestWhoMayDoWhatIsAsTheManualSays(t *testing.T) {
 		for _, quoted := range quotes.FindAllStringSubmatch(row, -1) {
 			told = append(told, quoted[1])
 		}
-		manual.Same(t, "command of the role "+role, "security.md", may[role], told)
+		manual.Same(t, "command of the role "+role, "reference/security.md", may[role], told)
 	}
 }

@@ -25,10 +25,10 @@ import (
 // tutorialStep is a command of the tutorial, and the output that the page shows for it.
 type tutorialStep struct{ command, output string }
 
-func tutorialSteps(t *testing.T) []tutorialStep {
+func tutorialSteps(t *testing.T, path string) []tutorialStep {
 	t.Helper()
 	var steps []tutorialStep
-	for _, block := range blocks(page(t, "tutorial.md"), "console") {
+	for _, block := range blocks(page(t, path), "console") {
 		for _, text := range strings.Split("\n"+block, "\n$ ")[1:] {
 			command, output, _ := strings.Cut(strings.ReplaceAll(text, "\\\n", ""), "\n")
 			if strings.HasSuffix(command, "<<END") {
@@ -40,7 +40,7 @@ func tutorialSteps(t *testing.T) []tutorialStep {
 		}
 	}
 	if len(steps) < 10 {
-		t.Fatalf("expected at least 10 commands in tutorial.md, found %d", len(steps))
+		t.Fatalf("expected at least 10 commands in %s, found %d", path, len(steps))
 	}
 	return steps
 }
@@ -195,20 +195,28 @@ func (term *terminal) tryGateway(t *testing.T) {
 }
 
 func TestTheTutorialsCommandsPrintWhatItShows(t *testing.T) {
-	steps := tutorialSteps(t)
+	programDir := t.TempDir()
+	if err := fleet.Build(t.Context(), "..", filepath.Join(programDir, "federator")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(envoy.Program(t), filepath.Join(programDir, "envoy")); err != nil {
+		t.Fatal(err)
+	}
+	// The demo has fixed ports, so the two run in turn.
+	t.Run("failover", func(t *testing.T) { followTutorial(t, "start/tutorial.md", programDir) })
+	t.Run("mesh", func(t *testing.T) { followTutorial(t, "mesh/tutorial.md", programDir) })
+}
+
+// followTutorial starts a demo, and runs the commands of a page in it.
+func followTutorial(t *testing.T, path, programDir string) {
+	steps := tutorialSteps(t, path)
 	dir, err := os.MkdirTemp("", "tutorial") // the path of t.TempDir is too long for a Unix socket
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	term := &terminal{dir: dir, programDir: t.TempDir()}
-	if err := fleet.Build(t.Context(), "..", filepath.Join(term.programDir, "federator")); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink(envoy.Program(t), filepath.Join(term.programDir, "envoy")); err != nil {
-		t.Fatal(err)
-	}
-	guide := term.start(t, blocks(page(t, "tutorial.md"), "sh")[0], "Press Ctrl-C")
+	term := &terminal{dir: dir, programDir: programDir}
+	guide := term.start(t, blocks(page(t, path), "sh")[0], "Press Ctrl-C")
 	own := fromGuide(t, guide)
 	term.tryGateway(t)
 	term.jobs = nil // those run in other terminals

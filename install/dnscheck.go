@@ -21,11 +21,11 @@ import (
 
 var (
 	codeDNSZone = problem.DeclareForCluster("dns-zone", problem.Error|problem.Warning|problem.Info, "Cluster DNS does not forward the zone",
-		"The cluster's DNS does not [forward the zone](dns.md#cluster-dns) to federator, or a pod cannot resolve a name in it.")
+		"The cluster's DNS does not [forward the zone](../clients/cluster-dns.md) to federator, or a pod cannot resolve a name in it.")
 	codeDNSCorefile = problem.DeclareForCluster("dns-corefile", problem.Error, "Corefile is invalid",
 		"CoreDNS cannot load its Corefile, so its pods will fail when they restart.")
 	codeDNSNodeLocal = problem.DeclareForCluster("dns-node-local", problem.Info, "NodeLocal DNSCache needs a rule",
-		"Pods use [NodeLocal DNSCache](dns.md#nodelocal-dnscache), which needs a rule of its own.")
+		"Pods use [NodeLocal DNSCache](../clients/cluster-dns.md#nodelocal-dnscache), which needs a rule of its own.")
 	codeDNSUnknown = problem.DeclareForCluster("dns-unknown", problem.Warning, "Cluster DNS was not checked",
 		"The configuration of the cluster's DNS is not known or not readable, and no pod could try a name.")
 )
@@ -54,7 +54,7 @@ func tryLookup(ctx context.Context, c *laptop.Cluster, pod, zone string) lookup 
 // usesCloudDNS reports whether the failed query went to the metadata server, which is the resolver with Cloud DNS for GKE.
 func (l lookup) usesCloudDNS() bool { return strings.Contains(l.failure, " on 169.254.169.254:53") }
 
-const cloudDNSAdvice = `the cluster uses Cloud DNS, which cannot reach a cluster IP; follow "GKE with Cloud DNS" in docs/dns.md`
+const cloudDNSAdvice = `the cluster uses Cloud DNS, which cannot reach a cluster IP; follow "GKE with Cloud DNS" in docs/clients/cluster-dns.md`
 
 // maxLogsRead is the number of CoreDNS pods whose logs check reads. All of them load the same Corefile.
 const maxLogsRead = 3
@@ -102,7 +102,7 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 	case configErr != nil: // names resolve, so the configuration does not matter
 	case !hasAnyRule && !f.lookup.resolved:
 		note(severe, "no forwarding rule, so pods cannot resolve the names of exported services",
-			install+"\n"+`if you have done that before, the provider has reverted the rule; see "Cluster DNS" in docs/dns.md`)
+			install+"\n"+`if you have done that before, the provider has reverted the rule; see docs/clients/cluster-dns.md`)
 	case !hasAnyRule && !f.NodeLocal: // NodeLocal DNSCache may have a rule of its own, which is not read
 		note(warning, "no forwarding rule; names still resolve, either until the DNS server reloads, or through a resolver outside the cluster", install)
 	case misdirected && (hasFederatorRule || !f.lookup.resolved): // a user's rule may forward elsewhere, as long as it works
@@ -113,7 +113,7 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 		note(severe, fmt.Sprintf("it forwards the zone to %s, but the Service federator-dns is at %s", strings.Join(servers, " "), joinAddresses(f.Service)), action)
 	case f.lookup.failure != "":
 		steps := append(f.warnings(zone), "a new rule takes effect within two minutes; otherwise check that no NetworkPolicy or firewall "+
-			"blocks port 53 from the DNS pods to the replicas, and "+`see "Cluster DNS" in docs/dns.md`)
+			"blocks port 53 from the DNS pods to the replicas, and see docs/clients/cluster-dns.md")
 		note(severe, "there is a forwarding rule, but "+f.lookup.failure, strings.Join(steps, "\n"))
 	case outdated && f.lacksCache(zone):
 		l.noteIn(checksDNS, info, codeDNSZone, "a forwarding rule that keeps answering while the replicas are down",

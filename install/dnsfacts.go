@@ -327,7 +327,7 @@ func (f *DNSFacts) warnings(zone string) []string {
 	var out []string
 	if f.needsNodeLocalRule() {
 		out = append(out, fmt.Sprintf("this cluster has NodeLocal DNSCache, which forwards only the cluster's own domain to CoreDNS: "+
-			"add %s to that server block, as in \"NodeLocal DNSCache\" in docs/dns.md", zone))
+			"add %s to that server block, as in \"NodeLocal DNSCache\" in docs/clients/cluster-dns.md", zone))
 	}
 	if parsed, err := clusterdns.ParseCorefile(f.Corefile); err == nil && !f.Missing && !parsed.Reloads() {
 		out = append(out, "the Corefile has no reload plugin, so restart CoreDNS to apply the change: "+f.at.Kubectl("-n kube-system rollout restart deployment coredns"))
@@ -361,7 +361,7 @@ func (f *DNSFacts) checkEditable() error {
 		return fmt.Errorf("the cluster's DNS cannot be looked at: %s", f.Problem)
 	case f.Missing && f.addOn == nil:
 		return errors.New("there is no ConfigMap kube-system/coredns, and the cluster's DNS is not that of GKE, OpenShift or RKE2 either: " +
-			`forward the zone to the Service federator-dns manually; see "Cluster DNS" in docs/dns.md, also for EKS Auto Mode`)
+			`forward the zone to the Service federator-dns manually; see docs/clients/cluster-dns.md, also for EKS Auto Mode`)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 var codeKeptVolumes = problem.DeclareForCluster("kept-volumes", problem.Error|problem.Warning, "Volumes of an earlier installation remain",
-	"The [volumes of an earlier installation](kubernetes.md#volumes-of-an-earlier-installation) will be resumed, or they "+
+	"The [volumes of an earlier installation](installation.md#volumes-of-an-earlier-installation) will be resumed, or they "+
 		"override its settings.")
 
 // keptVolumes returns the claims that have outlived their StatefulSet, for example after helm uninstall. A replica that starts

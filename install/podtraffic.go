@@ -20,7 +20,7 @@ import (
 )
 
 var codePodsUnreachable = problem.DeclareForCluster("pods-unreachable", problem.Error|problem.Warning, "Pods cannot reach the other cluster",
-	"The pods of two clusters in one network [cannot connect to each other](kubernetes.md#the-network-test).")
+	"The pods of two clusters in one network [cannot connect to each other](installation.md#the-network-test).")
 
 // podTrafficTimeout limits the whole test, including the time to start its programs in the pods.
 const podTrafficTimeout = connectiontest.Timeout + 20*time.Second

@@ -26,11 +26,11 @@ import (
 
 var (
 	codeGatewayCRDs = problem.DeclareForCluster("gateway-crds", problem.Warning, "Gateway API CRDs are missing",
-		"A ServiceExport opts in to [routes](routes.md#routes-in-kubernetes), but the CRDs of the Gateway API are missing.")
+		"A ServiceExport opts in to [routes](../mesh/routes.md#routes-in-kubernetes), but the CRDs of the Gateway API are missing.")
 	codeNotAccepted = problem.DeclareForCluster("not-accepted", problem.Error|problem.Warning, "Route or policy is not accepted",
 		"The status of a route or a policy says that it is not accepted. It is an error for a policy that protects something.")
 	codeOverruled = problem.DeclareForCluster("overruled", problem.Warning, "Another policy overrules a rule",
-		"The status of an AccessPolicy or an EgressPolicy says that a [final default](access.md#defaults) overrules one of its rules.")
+		"The status of an AccessPolicy or an EgressPolicy says that a [final default](../mesh/defaults.md) overrules one of its rules.")
 )
 
 // routeFacts are what the check command finds in the statuses of a cluster's routes and policies.
@@ -169,7 +169,7 @@ func (f routeFacts) Examine(facts *installed.Facts) []feature.Examination {
 	if names := f.withoutAPI; len(names) > 0 {
 		e.Note(warning, codeGatewayCRDs, "the CustomResourceDefinitions of the Gateway API",
 			"none, although these ServiceExports opt in to routes: "+brief.List(names, installed.MaxNamed),
-			"install the Gateway API's standard channel, version 1.1 or later (docs/routes.md)")
+			"install the Gateway API's standard channel, version 1.1 or later (docs/mesh/routes.md)")
 	}
 	const maxReported = 20
 	for _, o := range f.rejected[:min(len(f.rejected), maxReported)] {

@@ -24,7 +24,7 @@ import (
 
 var (
 	codeNoQuorum = problem.DeclareForCluster("no-quorum", problem.Error, "Region has no leader",
-		"A cluster cannot be removed from a region [without a quorum](clusters.md#a-cluster-is-lost).")
+		"A cluster cannot be removed from a region [without a quorum](../operate/clusters.md#a-cluster-is-lost).")
 	codeOnlyCopy = problem.DeclareForCluster("only-copy", problem.Warning, "Policies exist only in this cluster",
 		"Some policies or routes stop applying when the cluster is removed, because no other cluster has them.")
 	codeFewRemain = problem.DeclareForCluster("few-remain", problem.Warning, "Few replicas remain",

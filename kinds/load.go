@@ -186,7 +186,7 @@ func (in *input) kindOf(root *yaml.Node) (kind *Kind) {
 	// The aliases of the command line include "policy".
 	if kind, err := in.Kinds.Lookup(name.Value); err == nil && version == nil && yamlfile.ValueOf(root, "name") != nil {
 		in.fail(root.Line, `an object with only kind, name and spec is not accepted; write "apiVersion: %s", "kind: %s" and `+
-			`"metadata: {namespace: NAMESPACE, name: NAME}", and the spec as in docs/objects.md. To print the stored objects in that form, run: federator get %s -o yaml`,
+			`"metadata: {namespace: NAMESPACE, name: NAME}", and the spec as in docs/reference/objects.md. To print the stored objects in that form, run: federator get %s -o yaml`,
 			kind.APIVersion, kind.Name, kind.Plural)
 		return nil
 	}

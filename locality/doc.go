@@ -1,5 +1,5 @@
 // Package locality decides where the clients of a service are sent: to which regions and zones, in
-// which order, and with what share of the traffic. docs/failover.md describes the rules for users.
+// which order, and with what share of the traffic. docs/reference/failover.md describes the rules for users.
 //
 // [Resolve] is a pure function of one service, the conditions of the federation and the client's
 // locality. It has four steps:

@@ -11,7 +11,7 @@ import (
 )
 
 // sharedSettings returns the fields that must agree between replicas. It leaves out those that this replica does not use.
-// docs/configuration.md lists them.
+// docs/reference/configuration.md lists them.
 func (c Config) sharedSettings() []settings.Setting {
 	var all []settings.Setting
 	add := func(name string, value any, scope settings.Scope, effect string) {

@@ -57,7 +57,7 @@ func ParseConfig(path string, b []byte) (Config, error) {
 	if mistakes := locateMistakes(root, nil); len(mistakes) > 0 {
 		err = mistakes
 	}
-	return c, fmt.Errorf("config file %s: %w; the fields are listed in docs/configuration.md", path, err)
+	return c, fmt.Errorf("config file %s: %w; the fields are listed in docs/reference/configuration.md", path, err)
 }
 
 // decodeConfig decodes as Kubernetes does, because parts of the configuration are Kubernetes' types.

@@ -25,7 +25,7 @@ import (
 	"github.com/federator/federator/test/support/suite"
 )
 
-// These tests prove "How fast access ends" in docs/security.md. Every client uses one connection,
+// These tests prove "How fast access ends" in docs/reference/security.md. Every client uses one connection,
 // which it opened while its credential was valid, and cannot open another.
 
 // Deleting an operator, a token, a replica or a region must end its access, even on open connections. Creating the same name

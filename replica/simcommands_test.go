@@ -46,7 +46,7 @@ type simLedger struct {
 	moved bool
 	// keysChanged is set once a command has changed who trusts whom.
 	keysChanged bool
-	// mayOverrule lets a takeover undo a removal or revocation, if check reports that. See docs/ca.md for when it does.
+	// mayOverrule lets a takeover undo a removal or revocation, if check reports that. See docs/operate/authority.md for when it does.
 	mayOverrule bool
 	// tookOver is set once a takeover was tried, which wins over a handover on the other side of a partition.
 	tookOver bool

@@ -7,13 +7,13 @@ import (
 )
 
 func TestTheManualHasEveryCause(t *testing.T) {
-	page, err := os.ReadFile("../docs/observe.md")
+	page, err := os.ReadFile("../docs/reference/signals.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for cause := range meanings {
 		if !strings.Contains(string(page), "`"+string(cause)+"`") {
-			t.Errorf("docs/observe.md lacks the cause %s", cause)
+			t.Errorf("docs/reference/signals.md lacks the cause %s", cause)
 		}
 	}
 }

@@ -5,7 +5,7 @@ body:
     attributes:
       value: |
         Do not report a vulnerability here: follow SECURITY.md. Do not paste keys, tokens or backups.
-        docs/troubleshooting.md lists the usual causes by symptom.
+        docs/operate/troubleshoot.md lists the usual causes by symptom.
   - type: textarea
     id: problem
     attributes:

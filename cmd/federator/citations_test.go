@@ -16,11 +16,11 @@ var (
 // Every "federator ..." in a code span or code block of the documentation must name an existing command. The changelog
 // also names deleted ones, so it is left out.
 func TestDocumentedCommandsExist(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no pages", err)
 	}
-	for _, path := range append(pages, "../../README.md", "../../ARCHITECTURE.md") {
+	for _, path := range append(pages, "../../docs/README.md", "../../README.md", "../../ARCHITECTURE.md") {
 		for _, snippet := range quotedCode.FindAllString(readPage(t, path), -1) {
 			snippet = strings.ReplaceAll(snippet, "-u federator ", "") // this is the user name in a sudo command
 			for _, match := range citedCommand.FindAllStringSubmatch(snippet, -1) {

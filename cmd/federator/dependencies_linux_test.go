@@ -37,7 +37,7 @@ type dependencyFault struct {
 	logs                    string // what the log must contain while the fault lasts
 }
 
-// dependencyFaults follows the table in docs/operations.md.
+// dependencyFaults follows the table in docs/operate/recover-replica.md.
 func dependencyFaults() []dependencyFault {
 	return []dependencyFault{
 		{

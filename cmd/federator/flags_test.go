@@ -110,9 +110,9 @@ func TestRepeatedFlagCountsEachTimeOrIsRefused(t *testing.T) {
 }
 
 // An empty value often comes from an unset shell variable. Every flag must refuse it, unless the table of exceptions in
-// docs/commands.md says what it means.
+// docs/reference/commands.md says what it means.
 func TestEmptyValueIsRefusedOrDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/commands.md")
+	manual, err := os.ReadFile("../../docs/reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/federator/federator/test/support/manual"
 )
 
-const commandsPage = "../../docs/commands.md"
+const commandsPage = "../../docs/reference/commands.md"
 
-// The generated sections of docs/commands.md must match the help texts. Run the test with -update to rewrite them.
+// The generated sections of docs/reference/commands.md must match the help texts. Run the test with -update to rewrite them.
 func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
 	root := newApp(emptyEnv, cli.Stdio{}).root()
 	index := manual.Header("task", "commands")

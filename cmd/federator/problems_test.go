@@ -9,10 +9,10 @@ import (
 	"github.com/federator/federator/test/support/manual"
 )
 
-// docs/problems.md must list every declared problem; -update rewrites it. The test is in this package because only the whole
+// docs/reference/problems.md must list every declared problem; -update rewrites it. The test is in this package because only the whole
 // program links every package that declares a problem.
 func TestTheReferenceOfProblemsIsCurrent(t *testing.T) {
-	const page = "../../docs/problems.md"
+	const page = "../../docs/reference/problems.md"
 	manual.Generated(t, page, "replicas", problemTable(problem.OfReplicas()), *update)
 	manual.Generated(t, page, "clusters", problemTable(problem.OfClusters()), *update)
 }

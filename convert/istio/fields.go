@@ -227,7 +227,7 @@ func otherKindAdvice(kind string) string {
 	case "Sidecar":
 		return "each sidecar gets only what it calls; if this object restricts calls, write an EgressPolicy or an AccessPolicy"
 	case "WorkloadEntry", "WorkloadGroup":
-		return "start the program on its machine with a sidecar, as docs/machines.md describes"
+		return "start the program on its machine with a sidecar, as docs/mesh/machines.md describes"
 	case "EnvoyFilter", "WasmPlugin", "TrafficExtension":
 		return "Envoy's configuration cannot be extended; for a rate limit or an authorization, write a TrafficPolicy or an EdgePolicy"
 	case "ProxyConfig":

@@ -1,7 +1,7 @@
-# docs/helm.md describes these values, with examples for Argo CD and Flux.
+# docs/install/helm.md describes these values, with examples for Argo CD and Flux.
 
 # Required: the region of this cluster, such as us-west. To add a cluster to an existing region,
-# also set cluster, and create the join token in that region (docs/clusters.md).
+# also set cluster, and create the join token in that region (docs/operate/clusters.md).
 region: ""
 # The cluster's name, one or two DNS labels. The default is the region.
 cluster: ""
@@ -17,7 +17,7 @@ recoveryRecipient: ""
 # token, and does not create a second federation with the same name.
 createBefore: ""
 
-# The cluster's network, such as aws-east (docs/networks.md). It adds gateways, through which
+# The cluster's network, such as aws-east (docs/install/networks.md). It adds gateways, through which
 # workloads call those in other networks. It cannot be changed after the cluster has joined.
 # In a cluster that joined without one, set it to "default" to add the gateways.
 network: ""
@@ -28,12 +28,12 @@ expose: ""
 # Annotations for the Services of "expose: loadbalancer" and "expose: shared-loadbalancer".
 loadBalancerAnnotations: {}
 
-# Transparent sidecars (docs/sidecars.md). Only the pods of namespaces with the label
+# Transparent sidecars (docs/mesh/sidecars.md). Only the pods of namespaces with the label
 # federator.dev/inject=enabled get one.
 sidecars:
   enabled: false
   # What redirects a pod's traffic: "init", a container with NET_ADMIN in each pod, or "cni", a
-  # DaemonSet in kube-system, for namespaces under a Pod Security Standard (docs/sidecars.md).
+  # DaemonSet in kube-system, for namespaces under a Pod Security Standard (docs/mesh/sidecars.md).
   capture: init
   # The image of Envoy, as NAME:TAG or NAME@DIGEST. The default is the official image.
   envoyImage: ""
@@ -43,17 +43,17 @@ sidecars:
   # The replicas' port that the API server calls. Use 10250 in a private GKE cluster.
   webhookPort: 7448
   # Runs the replicas on the host's network, one on each node, for an API server that cannot
-  # reach pods (docs/providers.md). It requires the privileged Pod Security Standard.
+  # reach pods (docs/install/providers.md). It requires the privileged Pod Security Standard.
   webhookHostNetwork: false
 
-# Runs the Gateways of the class federator (docs/ingress.md). It adds a controller
+# Runs the Gateways of the class federator (docs/ingress/set-up.md). It adds a controller
 # that may read Secrets and create Deployments in all namespaces.
 ingress:
   enabled: false
   # The image of Envoy, as NAME:TAG or NAME@DIGEST. The default is the official image.
   envoyImage: ""
 
-# Runs the Envoys of egress gateways (docs/access.md).
+# Runs the Envoys of egress gateways (docs/mesh/egress-gateways.md).
 egressGateway:
   enabled: false
   replicas: 2
@@ -63,7 +63,7 @@ egressGateway:
   # The image of Envoy, as NAME:TAG or NAME@DIGEST. The default is the official image.
   envoyImage: ""
 
-# Omits the pods' fixed user and group IDs, which OpenShift refuses (docs/providers.md).
+# Omits the pods' fixed user and group IDs, which OpenShift refuses (docs/install/providers.md).
 openshift: false
 
 # Stops all replicas, and keeps their volumes and load balancers.
@@ -74,7 +74,7 @@ storageClass: ""
 # Uses no persistent volumes, for tests. The region is lost if all its pods are deleted.
 ephemeral: false
 
-# Fields of the agent's configuration (docs/configuration.md), merged into files/agent.yaml.
+# Fields of the agent's configuration (docs/reference/configuration.md), merged into files/agent.yaml.
 agentConfig: {}
 
 dns:

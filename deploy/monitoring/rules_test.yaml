@@ -13,7 +13,7 @@ tests:
           - exp_labels: {severity: critical, replica_region: west}
             exp_annotations:
               summary: Region west has no Raft leader
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionhasnoleader
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorregionhasnoleader
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x19 stale}
@@ -26,7 +26,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Replica w0 of west cannot be scraped
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicadown
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorreplicadown
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -39,7 +39,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Replica w0 of west is not ready
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicanotready
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorreplicanotready
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -52,7 +52,7 @@ tests:
           - exp_labels: {severity: critical, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Replica w0 of west has halted at a Raft command that it does not know
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicahalted
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorreplicahalted
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -65,7 +65,7 @@ tests:
           - exp_labels: {severity: critical, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Replica w0 of west cannot write to its disk
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordiskwritesfail
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordiskwritesfail
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -78,7 +78,7 @@ tests:
           - exp_labels: {severity: critical, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: The disk of replica w0 of west completes no writes
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordiskhung
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordiskhung
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -93,7 +93,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Raft's writes are slow on replica w0 of west
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordiskslow
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordiskslow
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -106,7 +106,7 @@ tests:
           - exp_labels: {severity: critical, replica_region: west, region: east}
             exp_annotations:
               summary: Most replicas of west cannot reach region east
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionunreachable
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorregionunreachable
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -119,7 +119,7 @@ tests:
           - exp_labels: {severity: critical, replica_region: west}
             exp_annotations:
               summary: Region west cannot reach any other region
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionisolated
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorregionisolated
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -132,7 +132,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0, region: east}
             exp_annotations:
               summary: Replica w0 of west receives no updates from region east
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordatastale
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordatastale
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -145,7 +145,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Replica w0 of west cannot watch its Kubernetes cluster
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorkubernetesapiunavailable
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorkubernetesapiunavailable
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -158,7 +158,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, region: east}
             exp_annotations:
               summary: Clocks in west and east differ by more than 30 seconds
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorclockskew
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorclockskew
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -171,7 +171,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west}
             exp_annotations:
               summary: The CA of region west expires in less than 20 days
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcarotationoverdue
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorcarotationoverdue
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -184,7 +184,7 @@ tests:
           - exp_labels: {severity: critical, replica_region: west, job: f, instance: a, replica: w0, level: leaf}
             exp_annotations:
               summary: Replica w0 of west has a certificate that expires in less than 6 hours
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcertificateexpiressoon
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorcertificateexpiressoon
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -197,7 +197,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Replica w0 of west is often paused
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorprocesspaused
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorprocesspaused
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -210,7 +210,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0, reason: undecryptable}
             exp_annotations:
               summary: Replica w0 of west receives gossip that it cannot decrypt
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorgossipundecryptable
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorgossipundecryptable
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -223,7 +223,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Replica w0 of west limits the rate of DNS queries
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordnsratelimited
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordnsratelimited
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -236,7 +236,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, job: f, instance: a, replica: w0}
             exp_annotations:
               summary: Replica w0 of west has xDS clients that reject updates
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorxdsupdatesrejected
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorxdsupdatesrejected
   - interval: 1m
     input_series:
       - {series: 'federator_load_errors_total{job="f",instance="a",destination_service="shop/cart"}', values: 0+6x19 120+60x20}
@@ -249,7 +249,7 @@ tests:
           - exp_labels: {severity: warning, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
               summary: More than 5 % of the requests to shop/cart fail
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorserviceerrorratehigh
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x70}
@@ -264,7 +264,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
               summary: Region west has held the rollout of shop/cart for an hour
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrolloutstuck
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorrolloutstuck
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x10}
@@ -279,7 +279,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west, destination_service: shop/cart, service: shop/cart, destination_region: west}
             exp_annotations:
               summary: Clients in west avoid shop/cart in west, because its requests fail
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorbreakeropen
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorbreakeropen
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -299,11 +299,11 @@ tests:
           - exp_labels: {severity: critical, replica_region: west, region: east}
             exp_annotations:
               summary: The gateways of west have no path to region east
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorpathdown
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorpathdown
           - exp_labels: {severity: critical, replica_region: west, region: north}
             exp_annotations:
               summary: The gateways of west have no path to region north
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorpathdown
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorpathdown
   - interval: 1m
     input_series:
       - {series: 'federator_replica_info{job="f",instance="a",replica="w0",replica_region="west"}', values: 1+0x40}
@@ -319,7 +319,7 @@ tests:
           - exp_labels: {severity: critical, replica_region: west}
             exp_annotations:
               summary: Region west has no ready gateway to other networks
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatornoreadygateway
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatornoreadygateway
   # A healthy Service of the same name hides nothing, and a service with little traffic raises no alert.
   - interval: 1m
     input_series:
@@ -337,7 +337,7 @@ tests:
           - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
               summary: More requests to shop/cart (federated) fail than its objective allows
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestsfailing
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorrequestsfailing
   # One failure in five minutes raises no alert.
   - interval: 1m
     input_series:
@@ -353,7 +353,7 @@ tests:
           - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/db, service: shop/db}
             exp_annotations:
               summary: More TCP connections to shop/db (federated) fail than its objective allows
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorconnectionsfailing
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorconnectionsfailing
   # The default objective, beside a service with little traffic and one with its own objective.
   - interval: 1m
     input_series:
@@ -378,7 +378,7 @@ tests:
           - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
               summary: The 99th percentile of the latency of shop/cart (federated) is above its objective
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorlatencyhigh
   # Another default, beside a service with a stricter objective.
   - interval: 1m
     input_series:
@@ -400,7 +400,7 @@ tests:
           - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/search, service: shop/search}
             exp_annotations:
               summary: The 99th percentile of the latency of shop/search (federated) is above its objective
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorlatencyhigh
   - interval: 1m
     input_series:
       - {series: 'federator_saturation_hanging_requests{job="f",instance="a",destination_kind="federated",destination_service="shop/cart"}', values: _x20 100+0x10 stale}
@@ -412,7 +412,7 @@ tests:
           - exp_labels: {severity: warning, service: shop/cart, destination_kind: federated, destination_service: shop/cart}
             exp_annotations:
               summary: The servers of shop/cart (federated) have stopped answering
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestshanging
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorrequestshanging
       - {eval_time: 40m, alertname: FederatorRequestsHanging}
   - interval: 1m
     input_series:
@@ -427,7 +427,7 @@ tests:
           - exp_labels: {severity: warning, service: shop/cart, destination_kind: federated, destination_service: shop/cart}
             exp_annotations:
               summary: A client of shop/cart (federated) uses 80 % or more of its circuit breaker
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakersaturated
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorcircuitbreakersaturated
       - {eval_time: 40m, alertname: FederatorCircuitBreakerSaturated}
   - interval: 1m
     input_series:
@@ -440,7 +440,7 @@ tests:
           - exp_labels: {severity: warning, service: shop/cart, destination_kind: federated, destination_service: shop/cart}
             exp_annotations:
               summary: The circuit breaker of shop/cart (federated) refuses requests
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakeroverflowing
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorcircuitbreakeroverflowing
       - {eval_time: 40m, alertname: FederatorCircuitBreakerOverflowing}
   # Two replicas report the same, and each alert fires once.
   - interval: 1m
@@ -471,7 +471,7 @@ tests:
           - exp_labels: {severity: critical, service: shop/cart}
             exp_annotations:
               summary: "Service shop/cart is unhealthy"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceunhealthy
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorserviceunhealthy
       - {eval_time: 19m, alertname: FederatorObjectUnhealthy}
       - eval_time: 40m
         alertname: FederatorObjectUnhealthy
@@ -479,7 +479,7 @@ tests:
           - exp_labels: {severity: critical, object: gateway/shop/edge}
             exp_annotations:
               summary: "gateway/shop/edge is unhealthy"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorobjectunhealthy
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorobjectunhealthy
       - {eval_time: 19m, alertname: FederatorUsersAffected}
       - eval_time: 40m
         alertname: FederatorUsersAffected
@@ -487,11 +487,11 @@ tests:
           - exp_labels: {severity: warning, code: ingress-no-envoy, object: gateway/shop/edge}
             exp_annotations:
               summary: "Calls fail or are slow: ingress-no-envoy gateway/shop/edge"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorusersaffected
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorusersaffected
           - exp_labels: {severity: warning, code: requests-failing, service: shop/cart}
             exp_annotations:
               summary: "Calls fail or are slow: requests-failing shop/cart"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorusersaffected
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorusersaffected
       - {eval_time: 19m, alertname: FederatorWorkloadAtRisk}
       - eval_time: 40m
         alertname: FederatorWorkloadAtRisk
@@ -499,7 +499,7 @@ tests:
           - exp_labels: {severity: warning, code: workload-certificate-expiring, service: shop/db}
             exp_annotations:
               summary: "A workload needs attention: workload-certificate-expiring shop/db"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorworkloadatrisk
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorworkloadatrisk
       - {eval_time: 19m, alertname: FederatorHealthUnknown}
       - eval_time: 40m
         alertname: FederatorHealthUnknown
@@ -507,7 +507,7 @@ tests:
           - exp_labels: {severity: warning, replica_region: west}
             exp_annotations:
               summary: "No replica of west finishes its checks"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorhealthunknown
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorhealthunknown
   # The policy of shop/pay is stricter than the default, and that of shop/batch is looser.
   - interval: 1m
     input_series:
@@ -546,7 +546,7 @@ tests:
           - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/pay, service: shop/pay}
             exp_annotations:
               summary: "More requests to shop/pay (federated) fail than its objective allows"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestsfailing
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorrequestsfailing
       - {eval_time: 19m, alertname: FederatorConnectionsFailing}
       - eval_time: 40m
         alertname: FederatorConnectionsFailing
@@ -554,7 +554,7 @@ tests:
           - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/pay, service: shop/pay}
             exp_annotations:
               summary: "More TCP connections to shop/pay (federated) fail than its objective allows"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorconnectionsfailing
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorconnectionsfailing
       - {eval_time: 19m, alertname: FederatorLatencyHigh}
       - eval_time: 40m
         alertname: FederatorLatencyHigh
@@ -562,7 +562,7 @@ tests:
           - exp_labels: {severity: warning, destination_kind: federated, destination_service: shop/pay, service: shop/pay}
             exp_annotations:
               summary: "The 99th percentile of the latency of shop/pay (federated) is above its objective"
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorlatencyhigh
   # A canary of shop/cart fails for two minutes, and is rolled back. A tenth of the visitors of shop/web leave early.
   - interval: 1m
     input_series:
@@ -593,4 +593,4 @@ tests:
           - exp_labels: {severity: warning, destination_service: shop/cart, service: shop/cart}
             exp_annotations:
               summary: More than 5 % of the requests to shop/cart fail
-              runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh
+              runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorserviceerrorratehigh

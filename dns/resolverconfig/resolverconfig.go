@@ -1,4 +1,4 @@
-// Package resolverconfig writes the configurations with which resolvers and proxies use the zone. docs/dns.md shows and explains
+// Package resolverconfig writes the configurations with which resolvers and proxies use the zone. docs/clients shows and explains
 // them, and test/resolvers runs them with the real programs.
 package resolverconfig
 

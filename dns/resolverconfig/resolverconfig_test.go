@@ -24,10 +24,10 @@ func inputOfTheManual() Input {
 }
 
 func TestRenderPrintsTheSamplesOfTheManual(t *testing.T) {
-	page := string(must.Get(os.ReadFile("../../docs/dns.md")))
+	page := string(must.Get(os.ReadFile("../../docs/clients/dns.md"))) + string(must.Get(os.ReadFile("../../docs/clients/runtimes.md")))
 	for _, program := range Programs() {
 		if text := must.Get(Render(program, inputOfTheManual())); !strings.Contains(page, "\n"+text+"```\n") {
-			t.Errorf("docs/dns.md lacks the sample for %s:\n%s", program, text)
+			t.Errorf("docs/clients lacks the sample for %s:\n%s", program, text)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Command example is a gRPC server and client for docs/xds.md. Nothing in it is federator's:
+// Command example is a gRPC server and client for docs/clients/grpc.md. Nothing in it is federator's:
 // both find their configuration by GRPC_XDS_BOOTSTRAP.
 //
 //	example serve 127.10.1.50:9000

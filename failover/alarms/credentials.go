@@ -64,7 +64,7 @@ func readAlarmServers(file string) ([]alarmServer, error) {
 		if field := unknownField.FindString(err.Error()); field != "" {
 			found = "the " + field
 		}
-		return nil, fmt.Errorf("%s: expected a list of servers as in docs/drills.md, found %s", file, found)
+		return nil, fmt.Errorf("%s: expected a list of servers as in docs/reference/drills.md, found %s", file, found)
 	}
 	for i := range content.Servers {
 		if err := content.Servers[i].prepare(filepath.Dir(file)); err != nil {

@@ -139,7 +139,7 @@ func TestAlarmsUseAPrivateCAAndAClientCertificate(t *testing.T) {
 }
 
 func TestTheCredentialsInTheManualAreValid(t *testing.T) {
-	page, err := os.ReadFile("../../docs/drills.md")
+	page, err := os.ReadFile("../../docs/reference/drills.md")
 	if err != nil {
 		t.Fatal(err)
 	}

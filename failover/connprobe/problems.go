@@ -15,7 +15,7 @@ import (
 
 var (
 	codePortUnreachable = problem.Declare("port-unreachable", problem.Error|problem.Warning|problem.Info, "Healthy endpoints accept no connections",
-		"`check --probe` [could not connect](troubleshooting.md#the-name-resolves-but-the-connection-fails) to some endpoints, or "+
+		"`check --probe` [could not connect](../operate/troubleshoot.md#the-name-resolves-but-the-connection-fails) to some endpoints, or "+
 			"from one region to another, or a test request failed. It is a warning if only a failover would use them, or if a region could not try.",
 		problem.HurtsAsError)
 	codeDNSUnreachable = problem.Declare("dns-unreachable", problem.Error|problem.Warning|problem.Info, "DNS address does not answer",

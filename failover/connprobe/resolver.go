@@ -14,7 +14,7 @@ import (
 )
 
 var codeResolver = problem.Declare("resolver-misconfigured", problem.Error|problem.Warning, "Resolver harms its clients",
-	"The resolver of `check --probe --probe-resolver` forwards the zone, but [fails a test](dns.md#test-a-resolver).")
+	"The resolver of `check --probe --probe-resolver` forwards the zone, but [fails a test](../clients/dns.md#test-a-resolver).")
 
 const (
 	// uncachedQueries are enough to reach a dead replica, if the resolver takes turns among three.

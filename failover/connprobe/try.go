@@ -20,7 +20,7 @@ import (
 	"github.com/federator/federator/internal/ownconn"
 )
 
-// docs/troubleshooting.md and the help of check state these limits.
+// docs/operate/troubleshoot.md and the help of check state these limits.
 const (
 	perSecond                = 50
 	maxTargets, maxQueries   = 500, 100

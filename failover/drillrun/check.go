@@ -17,15 +17,15 @@ import (
 )
 
 var (
-	codeDrillRunning = problem.Declare("drill-running", problem.Info, "Drill is running", "A [drill](drills.md) is running.")
+	codeDrillRunning = problem.Declare("drill-running", problem.Info, "Drill is running", "A [drill](../failover/drills.md) is running.")
 	codeDrillAborted = problem.Declare("drill-aborted", problem.Warning, "Drill failed or was aborted",
 		"A drill was aborted or could not be carried out in the last hour. One that ran to its end shows its verdict only in its report.")
 	codeDrillSetAside = problem.Declare("drill-set-aside", problem.Warning, "Services ignore a drill",
 		"Some services ignore a running drill because of a safety rule.")
 	codeGateMissing = problem.Declare("gate-missing", problem.Warning, "Drill gate does not exist",
-		"A policy requires a [gate](drills.md#gates) that does not exist, so drills of its services cannot start.")
+		"A policy requires a [gate](../failover/schedule-drills.md#gates) that does not exist, so drills of its services cannot start.")
 	codeScheduleCannotRun = problem.Declare("schedule-cannot-run", problem.Warning, "Scheduled drill cannot start",
-		"A [scheduled drill](drills.md#schedule-drills) could not start if it were due now.")
+		"A [scheduled drill](../failover/schedule-drills.md#schedule-drills) could not start if it were due now.")
 )
 
 // Snapshot has the drills and gates of one moment. Schedules are among the objects of the facts.

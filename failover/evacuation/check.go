@@ -14,7 +14,7 @@ import (
 
 var (
 	codeEvacuated = problem.Declare("evacuated", problem.Info, "Evacuation is in effect",
-		"A region, a zone, a cluster or a service is [evacuated](evacuation.md).")
+		"A region, a zone, a cluster or a service is [evacuated](../failover/evacuate.md).")
 	codeEvacuationIgnored = problem.Declare("evacuation-ignored", problem.Warning, "Services ignore an evacuation",
 		"Some services still use what is evacuated, because they have no other endpoints or a safety rule requires it.")
 	codeEvacuationEnding = problem.Declare("evacuation-ending", problem.Warning, "Evacuation ends soon",

@@ -16,9 +16,9 @@ import (
 
 var (
 	codeFailbackDelayed = problem.Declare("failback-delayed", problem.Info, "Failback is delayed",
-		"A locality has recovered, and a policy [delays the return](evacuation.md#control-the-failback) of its traffic.")
+		"A locality has recovered, and a policy [delays the return](../failover/policies.md#control-the-failback) of its traffic.")
 	codeFailbackWaiting = problem.Declare("failback-waiting", problem.Warning, "Failback is waiting for an operator",
-		"A locality has recovered, and its traffic returns only when an operator [releases it](evacuation.md#control-the-failback).")
+		"A locality has recovered, and its traffic returns only when an operator [releases it](../failover/policies.md#control-the-failback).")
 	codeFailbackIncomplete = problem.Declare("failback-incomplete", problem.Warning, "Some traffic returns without its delay",
 		"A region has seen more failures than it can record, so some traffic returns without its delay.")
 	codeRegionFlapping = problem.Declare("region-flapping", problem.Warning, "Region is flapping",

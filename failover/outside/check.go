@@ -12,9 +12,9 @@ import (
 
 var (
 	codePortClosed = problem.Declare("outside-port-closed", problem.Warning, "Replica cannot answer the DNS provider",
-		"A replica cannot listen on the port that [your DNS provider or CDN polls](outside.md).")
+		"A replica cannot listen on the port that [your DNS provider or CDN polls](../failover/outside-traffic.md).")
 	codeUnknownRegion = problem.Declare("outside-unknown-region", problem.Warning, "Outside traffic names an unknown region",
-		"The [`outsideTraffic`](outside.md#reference) of a policy lists a region that is not in the federation, and so cannot take over.")
+		"The [`outsideTraffic`](failover.md#outside-traffic) of a policy lists a region that is not in the federation, and so cannot take over.")
 )
 
 // Snapshot is the state of a [Server], for "federator check".

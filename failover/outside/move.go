@@ -42,7 +42,7 @@ func Forecast(s *catalog.Service, during *catalog.Conditions, scope catalog.Scop
 	default:
 		return &Obstacle{scope.Region + " would keep its traffic, and so would not be told to leave", "see the other findings"}
 	}
-	route := fmt.Sprintf("let the provider poll /federator/serve/%s in %s, as in docs/outside.md", s.Name, scope.Region)
+	route := fmt.Sprintf("let the provider poll /federator/serve/%s in %s, as in docs/failover/outside-traffic.md", s.Name, scope.Region)
 	switch last := polls.Last[s.Name]; {
 	case !last.IsZero() && now.Sub(last) <= pollWindow:
 		return nil
@@ -74,6 +74,6 @@ func Stranded(s *catalog.Service, during *catalog.Conditions, scope catalog.Scop
 	return &Obstacle{
 		Why: fmt.Sprintf("its provider would leave %s, but has not been seen to poll %s in the last %s, so the ingress there may be down",
 			scope.Region, cmp.Or(brief.List(others, 5), "a region that can serve"), brief.Span(ProviderDelay(settings))),
-		Do: "repair that ingress or the provider's check, as in docs/outside.md, or correct outsideTraffic.providerDelay",
+		Do: "repair that ingress or the provider's check, as in docs/failover/outside-traffic.md, or correct outsideTraffic.providerDelay",
 	}
 }

@@ -20,7 +20,7 @@ import (
 // exampleTrigger returns the query and the threshold of the manual's ScaledObject.
 func exampleTrigger(t *testing.T) (query string, threshold float64) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/what-if.md")
+	page, err := os.ReadFile("../../docs/failover/capacity.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,11 +17,11 @@ import (
 
 var codeCannotSurviveLoss = problem.Declare("cannot-survive-loss", problem.Warning, "Service lacks capacity for a failover",
 	"A service that declares a capacity would be overloaded, or would have no endpoint left, after [the loss of one region or "+
-		"zone](what-if.md).",
+		"zone](../failover/what-if.md).",
 	problem.OfEndpoints)
 
 var codeDemandUnknown = problem.Declare("demand-unknown", problem.Warning, "Demand of a service is partly unknown",
-	"A service declares a capacity, but [the demand](failover.md#capacity) of some clients is unknown, so other regions may overflow "+
+	"A service declares a capacity, but [the demand](../failover/capacity.md) of some clients is unknown, so other regions may overflow "+
 		"onto endpoints that are full.")
 
 // maxProblems is how many services get a problem of their own.

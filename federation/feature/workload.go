@@ -14,7 +14,7 @@ import (
 
 var codeWorkloadCertificateExpiring = problem.Declare("workload-certificate-expiring", problem.Warning, "Workload's certificate was not renewed",
 	"A server that requires mTLS, or an xDS client, presents a certificate in the last quarter of its lifetime. It [should "+
-		"have been renewed](operations.md#a-certificate-has-expired-or-expires-soon) at the half.")
+		"have been renewed](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) at the half.")
 
 // HowToRenew is the advice for a workload that needs another certificate.
 const HowToRenew = "give it a new certificate: restart its pod, or on a machine the command that writes its certificate, with --renew; " +

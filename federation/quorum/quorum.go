@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 )
 
-// What a region without a quorum can and cannot do, as in docs/consistency.md. Each text is a clause for a longer message.
+// What a region without a quorum can and cannot do, as in docs/reference/consistency.md. Each text is a clause for a longer message.
 const (
 	// Stops lists what waits until the quorum is back.
 	Stops = "the region could not publish new or removed services and endpoints, register machines, add or remove replicas, " +

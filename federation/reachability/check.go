@@ -12,7 +12,7 @@ import (
 )
 
 var codeClusterUnreachable = problem.Declare("cluster-unreachable", problem.Error, "Cluster's replicas are unreachable",
-	"[No replica of a cluster answers](operations.md#a-cluster-is-unreachable), although its region does.",
+	"[No replica of a cluster answers](../operate/recover.md#a-cluster-is-unreachable), although its region does.",
 	problem.Timeout, problem.OfPlace)
 
 // Snapshot has the clusters whose endpoints this replica probes, by name.

@@ -11,7 +11,7 @@ import (
 
 var (
 	codeDataRolledBack = problem.Declare("data-rolled-back", problem.Warning, "Region's data was rolled back",
-		"The region's data directory was [put back from a copy](operations.md#a-data-directory-from-a-copy). The region's own "+
+		"The region's data directory was [put back from a copy](../operate/recover-replica.md#a-data-directory-from-a-copy). The region's own "+
 			"changes since that copy are lost. The report ends after a day.")
 	codeReplicaSuperseded = problem.Declare("replica-superseded", problem.Error, "Replica runs from old data",
 		"A replica runs from old data, while other replicas continue its region.")

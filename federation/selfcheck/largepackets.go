@@ -20,7 +20,7 @@ import (
 )
 
 var codeLargePacketsDropped = problem.Declare("large-packets-dropped", problem.Error, "Network drops large packets",
-	"[The path to another replica drops large packets](operations.md#a-path-drops-large-packets).",
+	"[The path to another replica drops large packets](../operate/recover.md#a-path-drops-large-packets).",
 	problem.Timeout)
 
 const (

@@ -9,7 +9,7 @@ import (
 )
 
 var codeReplicaOverloaded = problem.Declare("replica-overloaded", problem.Warning, "Replica is overloaded",
-	"A replica [drops connections, calls or DNS queries](operations.md#a-replica-is-overloaded), because more arrive than it can serve.")
+	"A replica [drops connections, calls or DNS queries](../operate/recover-replica.md#a-replica-is-overloaded), because more arrive than it can serve.")
 
 // ReportOverloadFor is how long the problem lasts after work was dropped.
 const ReportOverloadFor = 5 * time.Second

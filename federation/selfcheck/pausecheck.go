@@ -13,7 +13,7 @@ import (
 )
 
 var codeReplicaPaused = problem.Declare("replica-paused", problem.Warning|problem.Info, "Replica gets too little CPU",
-	"A replica's process [keeps being paused](observe.md#causes-and-effects). A few pauses are information, and are listed only if "+
+	"A replica's process [keeps being paused](../operate/observe.md#find-a-problem-and-its-cause). A few pauses are information, and are listed only if "+
 		"they explain other problems.")
 
 const (

@@ -39,14 +39,14 @@ var (
 	codeIngressUnknownGateway = problem.Declare("ingress-unknown-gateway", problem.Warning, "Envoy serves an unknown Gateway",
 		"An Envoy is connected for a Gateway that does not exist, or is not accepted.")
 	codeIngressCertificateExpiring = problem.Declare("ingress-certificate-expiring", problem.Error|problem.Warning, "Gateway certificate expires soon or has expired",
-		"A certificate of a gateway in any region has expired, or [expires within a week](ingress.md#certificates-that-expire).",
+		"A certificate of a gateway in any region has expired, or [expires within a week](../ingress/set-up.md#certificates-that-expire).",
 		problem.HurtsAsError)
 	codeIngressUnprotected = problem.Declare("ingress-unprotected", problem.Error|problem.Warning, "Route may be public by mistake",
 		"A route may be public by mistake: a target of an edge policy that restricts access does not exist (error), or a rule without "+
 			"the policy [takes the requests of one with it](objects.md#overlaps-with-protected-rules).")
 	codeJWTLenient = problem.Declare("jwt-lenient", problem.Warning, "JWT policy admits too many tokens",
 		"An EdgePolicy from release 0.7 or earlier still admits [the tokens of other applications, or tokens that never "+
-			"expire](ingress.md#require-a-jwt).")
+			"expire](../ingress/set-up.md#require-a-jwt).")
 )
 
 // Name is that of the examination.

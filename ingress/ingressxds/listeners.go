@@ -25,7 +25,7 @@ import (
 	"github.com/federator/federator/xds/translate/envoy"
 )
 
-// The defaults for clients on the internet. docs/ingress.md lists them.
+// The defaults for clients on the internet. docs/reference/ingress.md lists them.
 const (
 	handshakeTimeout      = 10 * time.Second
 	requestHeadersTimeout = 30 * time.Second

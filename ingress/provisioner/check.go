@@ -26,13 +26,13 @@ import (
 
 var (
 	codeIngressDisabled = problem.DeclareForCluster("ingress-disabled", problem.Warning, "Ingress is disabled",
-		"Gateways name federator's class, but the installation has no [ingress](ingress.md#on-kubernetes).")
+		"Gateways name federator's class, but the installation has no [ingress](../ingress/set-up.md#on-kubernetes).")
 	codeIngressController = problem.DeclareForCluster("ingress-controller", problem.Error, "Ingress controller is not ready",
 		"The ingress controller is not ready. Running Gateways keep working, but get no renewed certificate.")
 	codeIngressCRDs = problem.DeclareForCluster("ingress-crds", problem.Error|problem.Warning|problem.Info, "Ingress CRDs are missing or too old",
 		"The CRD of EdgePolicy or some of the Gateway API are missing, or are too old.")
 	codeGatewayNotProgrammed = problem.DeclareForCluster("gateway-not-programmed", problem.Warning, "Gateway is not programmed",
-		"A Gateway or one of its listeners [does not work](ingress.md#when-a-gateway-is-not-programmed). The first 20 are listed.")
+		"A Gateway or one of its listeners [does not work](../ingress/set-up.md#when-a-gateway-is-not-programmed). The first 20 are listed.")
 	codeIngressInUse = problem.DeclareForCluster("ingress-in-use", problem.Warning, "Gateways are still in use",
 		"Gateways remain, and `uninstall`, `unlink` or `install --ingress=false` is about to stop serving them.")
 )
@@ -179,7 +179,7 @@ func (s *Snapshot) examineKinds(e *feature.Examination, facts *installed.Facts) 
 	if len(missing) > 0 {
 		e.Note(severity, codeIngressCRDs, "the CustomResourceDefinitions of the Gateway API",
 			"no current version of "+strings.Join(missing, ", "),
-			"to use these kinds, install the Gateway API's standard channel (docs/ingress.md); no restart is needed")
+			"to use these kinds, install the Gateway API's standard channel (docs/ingress/set-up.md); no restart is needed")
 	}
 }
 

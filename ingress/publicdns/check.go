@@ -16,7 +16,7 @@ var (
 	codePublicDNSNotListening = problem.Declare("public-dns-not-listening", problem.Error, "Public DNS port cannot be opened",
 		"The replica cannot open an address in `publicDNS.listen`. It keeps trying, and everything else works.")
 	codePublicNameRefused = problem.Declare("public-name-refused", problem.Warning, "Host name is not published",
-		"A host name of a Gateway is in the public zone, but [is not published](ingress.md#who-may-use-a-host-name).")
+		"A host name of a Gateway is in the public zone, but [is not published](../ingress/global-failover.md#who-may-use-a-host-name).")
 	codePublicDNSUnknownRegion = problem.Declare("public-dns-unknown-region", problem.Warning, "Public DNS names an unknown region",
 		"`publicDNS.clients` lists a region that is not in the federation.")
 	codePublicGatewayDegraded = problem.Declare("public-gateway-degraded", problem.Warning, "Gateway has no valid public certificate",

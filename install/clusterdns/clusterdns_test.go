@@ -129,8 +129,8 @@ func TestAcceptsTimeoutsOnlyForAKnownVersion(t *testing.T) {
 func TestBlockWithTimeoutsIsThatOfTheManual(t *testing.T) {
 	stub := Stub{Zone: "clusterset.local", To: []netip.Addr{netip.MustParseAddr("10.96.0.23")}, HasTimeouts: true}
 	added, err := AddToCorefile("", stub)
-	if err != nil || !strings.Contains(manual.Section(t, "../../docs/dns.md", "### CoreDNS"), added) {
-		t.Errorf("docs/dns.md lacks this block (%v):\n%s", err, added)
+	if err != nil || !strings.Contains(manual.Section(t, "../../docs/clients/cluster-dns.md", "## CoreDNS"), added) {
+		t.Errorf("docs/clients/cluster-dns.md lacks this block (%v):\n%s", err, added)
 	}
 }
 

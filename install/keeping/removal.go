@@ -16,7 +16,7 @@ import (
 
 var codeNeeded = problem.DeclareForCluster("names-stop-working", problem.Warning, "Names depend on the replicas",
 	"`uninstall` or `unlink` is about to stop the replicas that write all ready endpoints of some [kept "+
-		"names](services.md#keep-a-services-name).")
+		"names](services.md#kept-names).")
 
 // whyDependent returns why a name works only with federator's slices, or "".
 func whyDependent(n keptname.Name) string {

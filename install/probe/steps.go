@@ -69,7 +69,7 @@ func (c *cluster) startInjectedPod(ctx context.Context) error {
 	if err == nil {
 		err = c.export(ctx, injectedPod)
 	}
-	return advise(err, "the API server must reach the webhook, and the nodes must be able to pull Envoy's image; see docs/sidecars.md")
+	return advise(err, "the API server must reach the webhook, and the nodes must be able to pull Envoy's image; see docs/mesh/sidecars.md")
 }
 
 // start creates a pod, and waits until it is ready.
@@ -197,9 +197,9 @@ func (c *cluster) resolveAll(ctx context.Context) error {
 		if err := c.verify(ctx, plainPod, Resolve, to.host(plainPod), strings.Join(addresses, ",")); err != nil {
 			if strings.Contains(err.Error(), notClustersetIP) {
 				return advise(err, "the replicas do not recognize the sender of the query as part of this cluster; "+
-					`if the cluster's resolver runs outside it, set dns.clusterResolvers; see "Cluster DNS" in docs/dns.md`)
+					`if the cluster's resolver runs outside it, set dns.clusterResolvers; see docs/clients/cluster-dns.md`)
 			}
-			return advise(err, "run "+c.at.Federator("dns install", "")+`, or see "Cluster DNS" in docs/dns.md`)
+			return advise(err, "run "+c.at.Federator("dns install", "")+`, or see docs/clients/cluster-dns.md`)
 		}
 	}
 	return nil
@@ -208,7 +208,7 @@ func (c *cluster) resolveAll(ctx context.Context) error {
 func (c *cluster) callAll(ctx context.Context) error {
 	for _, to := range c.run.clusters {
 		action := "in one network, the pods of both clusters must be able to connect, here to TCP port 8080; " +
-			"between networks, the gateways must; see the firewall rules in docs/networks.md"
+			"between networks, the gateways must; see the firewall rules in docs/install/networks.md"
 		if to == c {
 			action = "the call stays in the cluster, so check kube-proxy, and the policies that the network plugin applies to every namespace"
 		}

@@ -7,7 +7,7 @@
 // A [Trait] at the end gives the problem its rank and its causes.
 //
 // A finding needs a [Code], and only a declaration returns one. The web page takes its titles from the declarations,
-// and "make manual" writes docs/problems.md from them.
+// and "make manual" writes docs/reference/problems.md from them.
 package problem
 
 import (
@@ -72,7 +72,7 @@ type Declaration struct {
 	Severities Severities
 	// Title says in a few words what is wrong. It is plain text.
 	Title string
-	// Meaning is the text for docs/problems.md, in Markdown.
+	// Meaning is the text for docs/reference/problems.md, in Markdown.
 	Meaning string
 	traits  Trait
 }

@@ -10,7 +10,7 @@ import (
 )
 
 var codeHelm = problem.DeclareForCluster("helm", problem.Error|problem.Warning, "Helm manages the installation",
-	"The installation comes from the [Helm chart](helm.md), so `install` and `uninstall` do not change it. For `unlink`, it is "+
+	"The installation comes from the [Helm chart](../install/helm.md), so `install` and `uninstall` do not change it. For `unlink`, it is "+
 		"a warning that a sync would start the replicas again.")
 
 // The Helm chart owns the objects of its installation. The commands do not apply or delete them,
@@ -55,7 +55,7 @@ func (t Target) ExposeSetting(mode string) string {
 // Removal returns how to remove the cluster with its volumes. from is a cluster that stays.
 func (t Target) Removal(from string) string {
 	if t.Helm {
-		return `follow "Remove a cluster" in docs/helm.md`
+		return `follow "Remove a cluster" in docs/install/helm.md`
 	}
 	return t.Federator("unlink", "--from "+from+" --uninstall")
 }
@@ -97,7 +97,7 @@ func (t Target) ExamineInstall() feature.Examination {
 	e := feature.Examination{Name: Check}
 	if t.Helm {
 		e.Note(feature.Error, codeHelm, "an installation that this command may change", t.helmOwner(),
-			"change the chart's values, and run helm upgrade or sync your GitOps application; see docs/helm.md")
+			"change the chart's values, and run helm upgrade or sync your GitOps application; see docs/install/helm.md")
 	}
 	return e
 }
@@ -125,7 +125,7 @@ func (t Target) ExamineStop(replicas int) feature.Examination {
 	if t.Helm && replicas > 0 {
 		e.Note(feature.Warning, codeHelm, "replicas that stay stopped",
 			t.helmOwner()+", so an upgrade or a GitOps sync would start them again",
-			"suspend automatic syncing first, and uninstall the release afterwards; see docs/helm.md")
+			"suspend automatic syncing first, and uninstall the release afterwards; see docs/install/helm.md")
 	}
 	return e
 }
@@ -133,7 +133,7 @@ func (t Target) ExamineStop(replicas int) feature.Examination {
 // DiscardVolumes returns how to delete the volumes of an earlier installation.
 func (t Target) DiscardVolumes() string {
 	if t.Helm {
-		return "remove the cluster with its volumes, as in docs/helm.md"
+		return "remove the cluster with its volumes, as in docs/install/helm.md"
 	}
 	return "delete the volumes with " + t.Federator("uninstall", "--force") +
 		", adding --from CLUSTER if the region is still part of a federation"

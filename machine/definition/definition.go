@@ -1,5 +1,5 @@
 // Package definition reads what a machine registers, from flags and from registration files.
-// docs/machines.md describes both for users.
+// docs/reference/machines.md describes both for users.
 //
 // Ports and network checks have the syntax of a services file, and package source/file parses them.
 // Flags are converted to the YAML of a file, so that there is only one validation.

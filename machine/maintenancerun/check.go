@@ -11,7 +11,7 @@ import (
 
 var (
 	codeAllInMaintenance = problem.Declare("all-in-maintenance", problem.Error, "All endpoints are in maintenance",
-		"Every endpoint of a service is in [maintenance](services.md#take-a-server-out-for-maintenance).",
+		"Every endpoint of a service is in [maintenance](../failover/evacuate.md#take-a-server-out-for-maintenance).",
 		problem.HurtsAsError, problem.ServerFault)
 	codeMaintenanceUnused = problem.Declare("maintenance-unused", problem.Warning, "Maintenance selects no endpoint",
 		"A maintenance selects no endpoint. The machine is down for the work, or has been removed.")

@@ -76,7 +76,7 @@ func checkPrivileges() error {
 func findEnvoy(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err != nil {
-		return "", fmt.Errorf("--mesh needs Envoy, and cannot run %.200q: %w; install Envoy 1.40 as docs/machines.md describes, "+
+		return "", fmt.Errorf("--mesh needs Envoy, and cannot run %.200q: %w; install Envoy 1.40 as docs/mesh/machines.md describes, "+
 			"or pass its path with --envoy",
 			name, errors.Unwrap(err))
 	}

@@ -16,7 +16,7 @@ import (
 
 var (
 	codeNetworkWithoutGateway = problem.Declare("network-without-gateway", problem.Error, "Network has no gateway",
-		"There are several [networks](networks.md), and one has no gateway. No call enters or leaves it.",
+		"There are several [networks](../install/networks.md), and one has no gateway. No call enters or leaves it.",
 		problem.HurtsAsError)
 	codeGatewayUnadvertised = problem.Declare("gateway-unadvertised", problem.Error|problem.Warning, "Gateway has no address",
 		"A gateway has no address for other networks, usually because its load balancer is pending. It is an error if no gateway "+
@@ -32,7 +32,7 @@ var (
 		"This region has one gateway, so calls between networks fail whenever it stops.")
 	codePathDown = problem.Declare("path-down", problem.Error, "Path to a region is down",
 		"No local gateway [reaches the gateways of a region](networks.md#failures). Check those gateways, their load balancer, and "+
-			"the [firewalls](networks.md#firewall-rules).",
+			"the [firewalls](../install/networks.md#firewall-rules).",
 		problem.HurtsAsError, problem.Timeout, problem.OfPlace)
 )
 

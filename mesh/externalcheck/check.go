@@ -15,7 +15,7 @@ var (
 	codeExternalServiceRejected = problem.Declare("external-service-rejected", problem.Warning, "ExternalService is rejected",
 		"An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts). The finding gives the reason.")
 	codeExternalHostUnresolved = problem.Declare("external-host-unresolved", problem.Warning, "External host does not resolve",
-		"The replica cannot resolve a host of an [ExternalService](access.md#protocols) whose addresses the sidecars need.",
+		"The replica cannot resolve a host of an [ExternalService](access.md#protocols-of-external-services) whose addresses the sidecars need.",
 		problem.HurtsAsWarning)
 )
 

@@ -18,13 +18,13 @@ import (
 
 var (
 	codeEgressGatewayDown = problem.Declare("egress-gateway-down", problem.Error|problem.Warning, "Egress gateway is down",
-		"A region of an [EgressGateway](access.md#egress-gateways) has no working Envoy. It is an error if calls fail, and a "+
+		"A region of an [EgressGateway](../mesh/egress-gateways.md) has no working Envoy. It is an error if calls fail, and a "+
 			"warning if they leave through another region, or if no ExternalService names the gateway.")
 	codeEgressGatewayAbsent = problem.Declare("egress-gateway-absent", problem.Error, "Region has no egress gateway",
-		"A region has sidecars that need an [EgressGateway](access.md#egress-gateways), but the gateway does not list the region "+
+		"A region has sidecars that need an [EgressGateway](../mesh/egress-gateways.md), but the gateway does not list the region "+
 			"and has no `failover`.")
 	codeEgressGrantsUnpublished = problem.Declare("egress-grants-unpublished", problem.Error, "Egress permissions are not published",
-		"A cluster cannot tell the [egress gateways](access.md#what-a-gateway-checks) of other clusters what its pods may call.")
+		"A cluster cannot tell the [egress gateways](../mesh/egress-gateways.md#what-a-gateway-checks) of other clusters what its pods may call.")
 )
 
 // unpublishedFor outlasts the election of a leader.

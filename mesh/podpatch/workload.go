@@ -119,5 +119,5 @@ func (w *Workload) Signable(ctx context.Context) error {
 }
 
 func (w *Workload) unsupported() error {
-	return fmt.Errorf("context %s: the cluster does not support pod certificates; they require Kubernetes 1.37, or 1.34 with the feature gates PodCertificateRequest, ClusterTrustBundle and ClusterTrustBundleProjection; without them, run \"federator svid fetch --out DIR --renew\" in the pods, see docs/identity.md", w.cluster.Context)
+	return fmt.Errorf("context %s: the cluster does not support pod certificates; they require Kubernetes 1.37, or 1.34 with the feature gates PodCertificateRequest, ClusterTrustBundle and ClusterTrustBundleProjection; without them, run \"federator svid fetch --out DIR --renew\" in the pods, see docs/mesh/identities.md", w.cluster.Context)
 }

@@ -25,7 +25,7 @@ var (
 		"A sidecar of `federator mesh` cannot pull its image, crashes, or does not listen. Or an injected sidecar is not ready, in "+
 			"a pod that is over two minutes old.")
 	codeSidecarMissing = problem.DeclareForCluster("sidecar-missing", problem.Warning, "Pod has no sidecar",
-		"A pod should have a [sidecar](sidecars.md#which-pods-get-a-sidecar), but was created without one. The problem has the "+
+		"A pod should have a [sidecar](../mesh/injection.md#which-pods-get-a-sidecar), but was created without one. The problem has the "+
 			"restart command.")
 	codeSidecarLabel = problem.DeclareForCluster("sidecar-label", problem.Warning, "Injection label is invalid",
 		"The label `federator.dev/inject` of a namespace or a pod is neither `enabled` nor `disabled`.")
@@ -40,11 +40,11 @@ var (
 		"Sidecars were not fully checked, because the user of the context lacks a permission, or there are over 5,000 pods with or "+
 			"without one.")
 	codeWebhook = problem.DeclareForCluster("webhook", problem.Error|problem.Warning, "Injection webhook does not work",
-		"The webhook that injects sidecars is missing, [cannot be reached](providers.md#the-webhook), has no valid `caBundle`, or "+
+		"The webhook that injects sidecars is missing, [cannot be reached](../install/providers.md#the-webhook), has no valid `caBundle`, or "+
 			"has another `failurePolicy` than `Fail`.")
 	codePodSecurity = problem.DeclareForCluster("pod-security", problem.Error|problem.Warning, "Pod security requires the CNI DaemonSet",
 		"A labelled namespace enforces the baseline or restricted Pod Security Standard, or is on OpenShift. That requires [the "+
-			"CNI DaemonSet](sidecars.md#restricted-namespaces).")
+			"CNI DaemonSet](../mesh/injection.md#restricted-namespaces).")
 	codeCNI = problem.DeclareForCluster("cni", problem.Error|problem.Warning, "CNI DaemonSet is not ready",
 		"The CNI DaemonSet is missing, or is not ready on some nodes.")
 	codeNetworkPlugin = problem.DeclareForCluster("network-plugin", problem.Error, "Network plugin bypasses sidecars",

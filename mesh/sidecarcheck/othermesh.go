@@ -15,7 +15,7 @@ import (
 
 var codeTwoMeshes = problem.DeclareForCluster("two-meshes", problem.Warning, "Two meshes inject into the same pods",
 	"A namespace or a pod asks for a federator sidecar, and also belongs to Istio or Linkerd. New pods then get [no federator "+
-		"sidecar](sidecars.md#which-pods-get-a-sidecar).")
+		"sidecar](../mesh/injection.md#which-pods-get-a-sidecar).")
 
 // examineOtherMeshes reports each namespace in which federator and another mesh both claim pods, even before it has any.
 func (in *injectionFacts) examineOtherMeshes(e *feature.Examination, facts *installed.Facts) {

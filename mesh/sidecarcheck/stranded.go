@@ -16,7 +16,7 @@ import (
 var (
 	codeSidecarStranded = problem.DeclareForCluster("sidecar-stranded", problem.Error, "Sidecar cannot reach the replicas",
 		"A sidecar cannot reach the replicas: sidecars are disabled, the pod was injected for another cluster, or [its address of "+
-			"the replicas](sidecars.md#reinstalling) cannot be restored. It keeps its last endpoints and policies, and enforces no "+
+			"the replicas](../mesh/injection.md#reinstalling) cannot be restored. It keeps its last endpoints and policies, and enforces no "+
 			"later change. The problem has the restart command.")
 	codeSidecarDisconnected = problem.DeclareForCluster("sidecar-disconnected", problem.Warning, "Sidecar is disconnected",
 		"A running sidecar is connected to no replica, so it enforces no later change of a policy. That is normal for up to a "+

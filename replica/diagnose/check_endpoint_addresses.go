@@ -20,7 +20,7 @@ var (
 	codeEndpointLocal = problem.Declare("endpoint-local", problem.Warning, "Endpoints have a local address",
 		"Endpoints have the address 127.0.0.1, ::1 or 169.254.x.x, which clients on other machines cannot use.")
 	codeEndpointClaimedTwice = problem.Declare("endpoint-claimed-twice", problem.Warning, "Two clusters export the same endpoint",
-		"Two clusters of one [network](networks.md) export the same address and port for a service.")
+		"Two clusters of one [network](../install/networks.md) export the same address and port for a service.")
 	codeClientNetworkClaimedTwice = problem.Declare("client-network-claimed-twice", problem.Warning, "Two clusters list the same client network",
 		"The services files of two clusters of one network list the same client network. Its clients get different answers in "+
 			"different regions.")

@@ -17,7 +17,7 @@ import (
 // problemCases holds all cases that registerCases has added.
 var problemCases []problemCase
 
-// registerCases adds cases to the tests of check. Every code in docs/problems.md needs one. It returns a value so that any test file
+// registerCases adds cases to the tests of check. Every code in docs/reference/problems.md needs one. It returns a value so that any test file
 // can call it in the declaration of a blank variable.
 func registerCases(cases ...problemCase) bool {
 	problemCases = append(problemCases, cases...)
@@ -90,7 +90,7 @@ func TestCheckReportsEveryProblemOnEveryReplica(t *testing.T) {
 	}
 }
 
-// Every code in docs/problems.md must be caused by a test case, and only with a severity that its declaration lists.
+// Every code in docs/reference/problems.md must be caused by a test case, and only with a severity that its declaration lists.
 func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	reported := map[string]bool{}
 	recordCodes := func(r *pb.CheckResponse) {
@@ -109,7 +109,7 @@ func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	recordCodes(healthyView().Examine(failedReports()).Check) // replica-unchecked arises only when reports are merged
 	for _, code := range documentedCodes(t) {
 		if !reported[code] {
-			t.Errorf("docs/problems.md lists the problem %s, and no test causes it: add a case with registerCases (see check_guard_test.go)",
+			t.Errorf("docs/reference/problems.md lists the problem %s, and no test causes it: add a case with registerCases (see check_guard_test.go)",
 				code)
 		}
 	}
@@ -118,12 +118,12 @@ func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 // documentedCodes returns the codes in the first column of the manual's table of problems.
 func documentedCodes(t *testing.T) (codes []string) {
 	t.Helper()
-	page := manual.Section(t, "../../docs/problems.md", "## Problems of the federation")
+	page := manual.Section(t, "../../docs/reference/problems.md", "## Problems of the federation")
 	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]+)\\|").FindAllStringSubmatch(page, -1) {
 		codes = append(codes, regexp.MustCompile(`[a-z][a-z0-9-]*`).FindAllString(cell[1], -1)...)
 	}
 	if len(codes) < 80 {
-		t.Fatalf("expected the table of problems in docs/problems.md, found only %q", codes)
+		t.Fatalf("expected the table of problems in docs/reference/problems.md, found only %q", codes)
 	}
 	return codes
 }

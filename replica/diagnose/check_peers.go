@@ -17,38 +17,38 @@ import (
 
 var (
 	codeReplicaDead = problem.Declare("replica-dead", problem.Warning, "Replica is down",
-		"[A replica died](operations.md#a-replica-died).",
+		"[A replica died](../operate/recover-replica.md#a-replica-died).",
 		problem.Timeout, problem.OfPlace)
 	codeClockSkew = problem.Declare("clock-skew", problem.Error|problem.Warning, "Clocks differ",
-		"[Clocks are wrong](operations.md#clocks-are-wrong).",
+		"[Clocks are wrong](../operate/recover-replica.md#clocks-are-wrong).",
 		problem.Timeout)
 	codeProtocolRange = problem.Declare("protocol-range", problem.Error, "Replica does not support the region's protocol",
 		"A replica does not support the protocol that its region uses.")
 	codeReplicaTooOld = problem.Declare("replica-too-old", problem.Error, "Replica runs a release that is too old",
-		"A replica is on record with a release that this one [refuses](upgrades.md#older-releases).")
+		"A replica is on record with a release that this one [refuses](../install/upgrade.md#older-releases).")
 	codeProtocolOld = problem.Declare("protocol-old", problem.Info, "Region uses an older protocol",
-		"An [upgrade](operations.md#upgrading) is not finished, so the region still uses an older protocol.")
+		"An [upgrade](../install/upgrade.md) is not finished, so the region still uses an older protocol.")
 	codeMixedBuilds = problem.Declare("mixed-builds", problem.Info, "Replicas run different releases",
-		"An [upgrade](operations.md#upgrading) is not finished, so replicas run different builds.")
+		"An [upgrade](../install/upgrade.md) is not finished, so replicas run different builds.")
 	codeIsolated = problem.Declare("isolated", problem.Error, "No other region is reachable",
-		"[No other region answers](operations.md#this-region-is-isolated).",
+		"[No other region answers](../operate/recover.md#this-region-is-isolated).",
 		problem.Timeout, problem.LostRegion)
 	codeRegionSilent = problem.Declare("region-silent", problem.Warning, "Region does not answer",
-		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), and its endpoints are being probed.",
+		"[A region's replicas do not answer](../operate/recover.md#a-region-is-unreachable), and its endpoints are being probed.",
 		problem.Timeout, problem.LostRegion)
 	codeRegionControlPlaneLost = problem.Declare("region-control-plane-lost", problem.Error, "Region's replicas are unreachable",
-		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), but its endpoints do.",
+		"[A region's replicas do not answer](../operate/recover.md#a-region-is-unreachable), but its endpoints do.",
 		problem.Timeout, problem.LostRegion)
 	codeRegionOut = problem.Declare("region-out", problem.Error, "Region is down",
-		"[A region's replicas do not answer](operations.md#a-region-is-unreachable), and neither do its endpoints.",
+		"[A region's replicas do not answer](../operate/recover.md#a-region-is-unreachable), and neither do its endpoints.",
 		problem.Timeout, problem.LostRegion)
 	codeRegionUnknown = problem.Declare("region-unknown", problem.Warning, "No data has arrived from a region",
-		"[A region's data is missing](operations.md#data-of-a-region-is-stale).")
+		"[A region's data is missing](../operate/recover.md#data-of-a-region-is-stale).")
 	codeStreamStale = problem.Declare("stream-stale", problem.Warning, "Region's data is stale",
-		"[A region's data is stale](operations.md#data-of-a-region-is-stale).",
+		"[A region's data is stale](../operate/recover.md#data-of-a-region-is-stale).",
 		problem.Timeout, problem.OfPlace)
 	codeStreamLag = problem.Declare("stream-lag", problem.Warning, "Replication from a region lags",
-		"Many [changes of a region](operations.md#data-of-a-region-is-stale) have not arrived yet.",
+		"Many [changes of a region](../operate/recover.md#data-of-a-region-is-stale) have not arrived yet.",
 		problem.Timeout)
 )
 

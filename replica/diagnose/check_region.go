@@ -18,13 +18,13 @@ var (
 		"The replica is still starting, or another server is using its DNS or HTTP port.",
 		problem.Timeout)
 	codeRaftHalted = problem.Declare("raft-halted", problem.Error, "Replica has halted",
-		"[A replica halted](operations.md#a-replica-halted).")
+		"[A replica halted](../operate/recover-replica.md#a-replica-halted).")
 	codeRaft     = problem.Declare("raft", problem.Error, "Raft reports an error", "A replica's Raft reports another error.")
 	codeNoLeader = problem.Declare("no-leader", problem.Error, "Region has no leader",
 		"A leader election is in progress or keeps failing, or the leader cannot reach a new replica.",
 		problem.Timeout, problem.OfRaft)
 	codeQuorumLost = problem.Declare("quorum-lost", problem.Error, "Region has lost its quorum",
-		"[No majority of the voters answers](operations.md#the-region-has-lost-its-quorum).",
+		"[No majority of the voters answers](../operate/recover.md#the-region-has-lost-its-quorum).",
 		problem.Timeout, problem.OfRaft)
 	codeRaftLag = problem.Declare("raft-lag", problem.Warning, "Replica is behind its leader",
 		"A replica is more than 1,000 committed changes behind.",
@@ -36,20 +36,20 @@ var (
 			"joined.",
 		problem.Timeout, problem.OfRaft)
 	codeClusterHoldsQuorum = problem.Declare("cluster-holds-quorum", problem.Warning, "Quorum depends on one cluster",
-		"The region would [lose its quorum if one cluster failed](clusters.md#voters).")
+		"The region would [lose its quorum if one cluster failed](../operate/clusters.md#voters).")
 	codeDisk = problem.Declare("disk", problem.Error, "Disk cannot be written",
-		"[The disk is full](operations.md#the-disk-is-full), or cannot be written.")
+		"[The disk is full](../operate/recover-replica.md#the-disk-is-full), or cannot be written.")
 	codeDiskLow = problem.Declare("disk-low", problem.Warning, "Disk is nearly full",
-		"[The disk is nearly full](operations.md#the-disk-is-full).")
+		"[The disk is nearly full](../operate/recover-replica.md#the-disk-is-full).")
 	codeImportCache = problem.Declare("import-cache", problem.Warning, "Cache of other regions cannot be written",
-		"The cache of other regions' data cannot be written, usually because [the disk is full](operations.md#the-disk-is-full).")
+		"The cache of other regions' data cannot be written, usually because [the disk is full](../operate/recover-replica.md#the-disk-is-full).")
 	codeDiskHung = problem.Declare("disk-hung", problem.Error, "Disk hangs",
-		"[The disk hangs](operations.md#the-disk-hangs-or-is-slow).")
+		"[The disk hangs](../operate/recover-replica.md#the-disk-hangs-or-is-slow).")
 	codeDiskSlow = problem.Declare("disk-slow", problem.Warning, "Disk is slow",
-		"[The disk is slow](operations.md#the-disk-hangs-or-is-slow).",
+		"[The disk is slow](../operate/recover-replica.md#the-disk-hangs-or-is-slow).",
 		problem.Timeout)
 	codeRegionRemoved = problem.Declare("region-removed", problem.Error, "Region was removed",
-		"[This region was removed](operations.md#a-removed-region-comes-back).")
+		"[This region was removed](../operate/recover.md#a-removed-region-comes-back).")
 	codeNeedsEpoch = problem.Declare("needs-epoch", problem.Error, "Region is waiting for a new epoch",
 		"The region was recovered or restored, and is waiting for a new epoch from the authority region.")
 	codeObjectsSuspect = problem.Declare("objects-suspect", problem.Warning, "Restored region is waiting for policies",

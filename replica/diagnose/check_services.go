@@ -27,7 +27,7 @@ var (
 		"None of a service's endpoints has a result 20 s after its first health check was due.",
 		problem.OfEndpoints)
 	codeNoHealthyEndpoint = problem.Declare("no-healthy-endpoint", problem.Error|problem.Info, "No endpoint is healthy",
-		"A service has no healthy endpoint in any region. It is information while [a new service](observe.md#health) starts.",
+		"A service has no healthy endpoint in any region. It is information while [a new service](signals.md#health) starts.",
 		problem.HurtsAsError, problem.OfEndpoints, problem.ServerFault)
 	codeNoHealthyEndpointInRegion = problem.Declare("no-healthy-endpoint-in-region", problem.Warning, "No endpoint in a region is healthy",
 		"All endpoints of a service in one region are unhealthy. Other regions serve its clients.")

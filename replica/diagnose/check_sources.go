@@ -10,9 +10,9 @@ import (
 
 var (
 	codeSource = problem.Declare("source", problem.Error, "Source of services cannot be read",
-		"[A source cannot be read](operations.md#a-source-cannot-be-read).")
+		"[A source cannot be read](../operate/recover-source.md#a-source-cannot-be-read).")
 	codeServicesFileDiffers = problem.Declare("services-file-differs", problem.Warning, "Services file differs between replicas",
-		"A replica's [services file is missing or differs](operations.md#the-services-files-of-a-cluster-differ) from what its "+
+		"A replica's [services file is missing or differs](../operate/recover-source.md#the-services-files-of-a-cluster-differ) from what its "+
 			"cluster has published.")
 )
 

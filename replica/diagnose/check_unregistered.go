@@ -8,8 +8,8 @@ import (
 )
 
 var codeRegionUnregistered = problem.Declare("region-unregistered", problem.Error|problem.Warning, "Authority does not know a region",
-	"The authority region was [restored](operations.md#restore-a-region) from a backup that is older than this region, or [has "+
-		"taken over](ca.md#a-takeover-during-a-partition) without learning of it.")
+	"The authority region was [restored](../operate/backup.md#restore-a-region) from a backup that is older than this region, or [has "+
+		"taken over](../operate/authority.md#a-takeover-during-a-partition) without learning of it.")
 
 // checkUnregistered reports regions that the authority region's registry lacks after a restore or a takeover. The authority
 // region notices them because they still report to it. Other regions notice them because the trust list has their CA.

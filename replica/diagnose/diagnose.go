@@ -5,7 +5,7 @@
 // sources and services of the catalog. Every feature keeps its state and its checks in its own package, as a [feature.Snapshot].
 // examinations.go puts all of them in order.
 //
-// A new problem needs its check, with the declared code from which "make manual" writes docs/problems.md, and a test case that is
+// A new problem needs its check, with the declared code from which "make manual" writes docs/reference/problems.md, and a test case that is
 // registered with registerCases (check_guard_test.go). The features' test cases are in this package too, because its tests also
 // verify how each case is merged with the reports of other replicas, and how it affects health.
 //

@@ -59,7 +59,7 @@ func TestHealthReflectsEveryProblem(t *testing.T) {
 	}
 	for _, code := range documentedErrors(t) {
 		if !reported[code] {
-			t.Errorf("docs/problems.md says that %s can be an error, and no test causes it as one: add a case with registerCases", code)
+			t.Errorf("docs/reference/problems.md says that %s can be an error, and no test causes it as one: add a case with registerCases", code)
 		}
 	}
 }
@@ -98,12 +98,12 @@ func expectUnhealthyParts(t *testing.T, result *health.Result, p *pb.Problem) {
 // documentedErrors returns the codes that the manual lists with the severity error.
 func documentedErrors(t *testing.T) (codes []string) {
 	t.Helper()
-	page := manual.Section(t, "../../docs/problems.md", "## Problems of the federation")
+	page := manual.Section(t, "../../docs/reference/problems.md", "## Problems of the federation")
 	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| error").FindAllStringSubmatch(page, -1) {
 		codes = append(codes, row[1])
 	}
 	if len(codes) < 40 {
-		t.Fatalf("expected the errors of docs/problems.md, found only %q", codes)
+		t.Fatalf("expected the errors of docs/reference/problems.md, found only %q", codes)
 	}
 	return codes
 }

@@ -79,7 +79,7 @@ func (s *Explainer) newPodCall(ctx context.Context, r *routespb.ExplainCallReque
 	cluster := s.Cluster
 	if cluster == nil {
 		return nil, apierror.Unmet("NO_SIDECARS", "replica %s does not serve sidecars; pass --context with the pod's cluster, "+
-			"and enable sidecars there (docs/sidecars.md); for a call from a machine, pass its identity and --machine", s.Self.Name)
+			"and enable sidecars there (docs/mesh/sidecars.md); for a call from a machine, pass its identity and --machine", s.Self.Name)
 	}
 	if !cluster.Directory.Ready() {
 		return nil, strictmtls.ErrPodsNotListed

@@ -24,9 +24,9 @@ import (
 
 var (
 	codeDefaultInvalid = problem.Declare("default-invalid", problem.Error, "Default policy is invalid",
-		"A [FederationPolicy or NamespacePolicy](access.md#defaults) is invalid, or an EgressPolicy denies nothing.")
+		"A [FederationPolicy or NamespacePolicy](../mesh/defaults.md) is invalid, or an EgressPolicy denies nothing.")
 	codeDefaultIneffective = problem.Declare("default-ineffective", problem.Error|problem.Warning, "Part of a default policy has no effect",
-		"A [FederationPolicy or NamespacePolicy](access.md#defaults) names a region that does not exist (error), differs between clusters, "+
+		"A [FederationPolicy or NamespacePolicy](../mesh/defaults.md) names a region that does not exist (error), differs between clusters, "+
 			"or has an exemption or a rule that another policy overrules.")
 	codeMTLSIdentitiesMissing = problem.Declare("mtls-identities-missing", problem.Error, "Service lists no identities for mTLS",
 		"A default makes xDS servers strict, and their service lists no identities, so its clients use plaintext and are refused.")

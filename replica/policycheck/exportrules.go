@@ -13,7 +13,7 @@ import (
 
 var (
 	codeExportRefused = problem.Declare("export-refused", problem.Warning, "Export is not allowed",
-		"No [export rule](services.md#restrict-who-may-export-a-service) allows a cluster's export, so it gets no traffic.")
+		"No [export rule](../failover/export.md#restrict-who-may-export-a-service) allows a cluster's export, so it gets no traffic.")
 	codeExportRuleUnreadable = problem.Declare("export-rule-unreadable", problem.Error, "Export rule needs a newer release",
 		"A rule needs a newer release, and is not enforced here.")
 	codeExportRuleUnknown = problem.Declare("export-rule-unknown", problem.Warning, "Export rule names unknown clusters or regions",

@@ -23,7 +23,7 @@ var codeMTLSNotEnforced = problem.Declare("mtls-not-enforced", problem.Error|pro
 	"A port that requires mTLS answers in plaintext or asks for no client certificate (error), or does not answer a TLS "+
 		"handshake (warning). Each `check` tries handshakes for up to 3 seconds with a random sample of the region's healthy "+
 		"endpoints: up to 16 for each port and cluster, and 1,024 in total. It is also a warning if a "+
-		"[default](access.md#defaults) requires mTLS, and an exported service has healthy endpoints in this region that have no "+
+		"[default](../mesh/defaults.md) requires mTLS, and an exported service has healthy endpoints in this region that have no "+
 		"sidecar and do not use xDS. They accept plaintext.",
 	problem.HurtsAsWarning)
 

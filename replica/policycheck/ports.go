@@ -20,7 +20,7 @@ var (
 			"it fail.",
 		problem.HurtsAsError)
 	codeAccessDryRun = problem.Declare("access-dry-run", problem.Warning, "Dry run would deny a caller",
-		"A [dry run](access.md#dry-runs) would deny a workload that has called the service in the last hour.")
+		"A [dry run](../mesh/access.md#dry-runs) would deny a workload that has called the service in the last hour.")
 	codeAccessNotEnforced = problem.Declare("access-not-enforced", problem.Error|problem.Warning, "Access policy is not enforced",
 		"An AccessPolicy governs a service, and a healthy endpoint in this region is not connected to xDS as a server. "+
 			"It is an error if the policy names the service, and no server enforces it.")
@@ -32,12 +32,12 @@ var (
 )
 
 var codeMTLSSharedServers = problem.Declare("mtls-shared-servers", problem.Error|problem.Warning, "mTLS policy affects another service",
-	"An mTLS policy also applies to [the servers of another service](xds.md#services-that-share-an-identity-and-a-port). They "+
+	"An mTLS policy also applies to [the servers of another service](access.md#services-that-share-an-identity-and-a-port). They "+
 		"reject that service's plaintext clients (error) or some of its allowed callers (warning).",
 	problem.HurtsAsWarning)
 
 var codeMTLSNotOffered = problem.Declare("mtls-not-offered", problem.Error, "Cluster lists no identity for mTLS",
-	"A service requires [mTLS](xds.md#mtls), and one of its clusters lists no identity for it.",
+	"A service requires [mTLS](../mesh/mtls.md#servers-without-a-sidecar), and one of its clusters lists no identity for it.",
 	problem.HurtsAsError)
 
 // Ports is what check needs to compare the policies of the servers' ports with the region's servers and callers. Only the

@@ -22,7 +22,7 @@ var (
 	codePolicyExcludesAll = problem.Declare("policy-excludes-all", problem.Error, "Policy excludes every endpoint of a service",
 		"A service has endpoints, but none in the `failoverRegions` of its policy, so clients get none.")
 	codePolicyNotInheriting = problem.Declare("policy-not-inheriting", problem.Warning, "Policy ignores the default policy",
-		"A service's policy is from before release 0.8.0, so it does not [inherit](failover.md#the-default-policy) what the default policy sets.")
+		"A service's policy is from before release 0.8.0, so it does not [inherit](../failover/policies.md#the-default-policy) what the default policy sets.")
 	codePolicyUnused = problem.Declare("policy-unused", problem.Info, "Policy names an unknown service",
 		"A policy names an unknown service.")
 	codePolicyRefused = problem.Declare("policy-refused", problem.Warning, "Resolution policy has no effect",

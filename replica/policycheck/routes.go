@@ -165,7 +165,7 @@ func replicasWithoutRoutes(facts *feature.Facts) (out []feature.Problem) {
 }
 
 var codeRateLimitWithoutMTLS = problem.Declare("rate-limit-without-mtls", problem.Warning, "Rate limit is not enforced",
-	"A TrafficPolicy has [limits by caller or for the region](routes.md#rate-limits), but the service does not require mTLS, "+
+	"A TrafficPolicy has [limits by caller or for the region](../mesh/traffic-policies.md#rate-limits), but the service does not require mTLS, "+
 		"so its servers do not enforce them.")
 
 // callerLimitsWithoutMTLS reports the rate limits by caller, and the regional ones, that no server can enforce.

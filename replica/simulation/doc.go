@@ -6,7 +6,7 @@
 // packets and protobuf messages with a delay, without TLS and HTTP/2. Replicas serve no clients, keep
 // no imports.db, and are registered without a join token.
 //
-// To print the table of docs/performance.md:
+// To print the table of docs/reference/measurements.md:
 //
 //	FEDERATOR_PERFORMANCE=1 go test -v -run Performance ./replica/simulation
 package simulation

@@ -9,7 +9,7 @@ import (
 )
 
 // This is a measurement, not a check. It simulates federations of several sizes, and records their traffic as the
-// table in docs/performance.md.
+// table in docs/reference/measurements.md.
 func TestPerformanceRegions(t *testing.T) {
 	result.Require(t)
 	// 100 regions keep 1 GiB alive. Collecting less often shortens the run.

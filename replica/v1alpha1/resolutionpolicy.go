@@ -48,7 +48,7 @@ type Labels []Label
 // +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(/[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$`
 type Place string
 
-// ResolutionPolicySpec is what a ResolutionPolicy says; docs/failover.md explains
+// ResolutionPolicySpec is what a ResolutionPolicy says; docs/reference/failover.md explains
 // the fields. What is left out is as federator has it built in: fields of the
 // federation's default policy are not added.
 //

@@ -14,10 +14,10 @@ import (
 const testedEnvoyMinor = 40
 
 var codeEnvoyUntested = problem.Declare("envoy-untested", problem.Warning, "Envoy is newer than the tested release",
-	"An Envoy is newer than [the tested release](stability.md#tested-versions), and may lack runtime guards that its bootstrap sets.")
+	"An Envoy is newer than [the tested release](feature-status.md#tested-versions), and may lack runtime guards that its bootstrap sets.")
 
 var codeEnvoyTooOld = problem.Declare("envoy-too-old", problem.Warning, "Envoy is older than the required release",
-	"An Envoy is older than [the required release](stability.md#tested-versions), or does not report its version. An older one "+
+	"An Envoy is older than [the required release](feature-status.md#tested-versions), or does not report its version. An older one "+
 		"ignores the settings that it does not know, also those of policies, and can reject all routes.")
 
 // checkEnvoyVersions reports the older Envoys of a replica as one problem, and the newer ones as another, because Envoys are
@@ -54,7 +54,7 @@ func checkEnvoyVersions(replica string, clients []*pb.XDSClient) (problems []fea
 			Subject:  "Envoys of replica " + replica,
 			Expected: fmt.Sprintf("Envoy 1.%d, with which this release was tested", testedEnvoyMinor),
 			Found:    describeEnvoys(newer, "newer"),
-			Action: "a newer Envoy may work, but without the runtime guards in docs/stability.md it can drop the end of a response. " +
+			Action: "a newer Envoy may work, but without the runtime guards in docs/reference/feature-status.md it can drop the end of a response. " +
 				"Use the tested Envoy, or a newer release of this program. " + listVersions,
 		})
 	}

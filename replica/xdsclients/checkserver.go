@@ -16,9 +16,9 @@ import (
 var (
 	codeXDSPort    = problem.Declare("xds-port", problem.Warning, "xDS port cannot be opened", "A replica cannot open its xDS port.")
 	codeXDSRefused = problem.Declare("xds-refused", problem.Error, "Client rejects its configuration",
-		"An [xDS client](xds.md) rejects its configuration.")
+		"An [xDS client](../clients/grpc.md) rejects its configuration.")
 	codeXDSStalled = problem.Declare("xds-stalled", problem.Error, "Client no longer follows xDS",
-		"A gRPC program has [stopped following xDS](xds.md#when-replicas-are-lost). Restart it with a new bootstrap.",
+		"A gRPC program has [stopped following xDS](sidecars.md#when-an-xds-client-loses-its-replica). Restart it with a new bootstrap.",
 		problem.Timeout)
 	codeXDSCertificateRejected = problem.Declare("xds-certificate-rejected", problem.Error, "Workload's certificate is rejected",
 		"The replicas reject a workload's certificate, for example because it has expired. It keeps its last configuration, and "+
@@ -26,7 +26,7 @@ var (
 		problem.HurtsAsError)
 	codeXDSKept = problem.Declare("xds-kept", problem.Warning, "Client keeps old configuration",
 		"A client keeps part of its earlier configuration, because the replica [has no data of another "+
-			"region](xds.md#when-replicas-are-lost).")
+			"region](sidecars.md#when-an-xds-client-loses-its-replica).")
 	codeXDSUnknown = problem.Declare("xds-unknown", problem.Info, "Client requests an unknown service",
 		"An xDS client requests a service or port that does not exist.")
 )
@@ -73,13 +73,13 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 		for _, s := range c.GetSubscriptions() {
 			subject := fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress())
 			if len(s.GetRefused()) > 0 {
-				advice := "read the requirements for this client in docs/xds.md"
+				advice := "read the requirements for this client in docs/clients/grpc.md"
 				if c.GetRole() == "gateway" {
 					advice = "check that the gateway's --ip is an address of its machine, " +
-						"and that no other program uses its ports (docs/networks.md)"
+						"and that no other program uses its ports (docs/install/networks.md)"
 				}
 				if c.GetRole() == "ingress" {
-					advice = "check that Envoy may open the Gateway's ports, and can read its certificate files (docs/ingress.md)"
+					advice = "check that Envoy may open the Gateway's ports, and can read its certificate files (docs/ingress/machines.md)"
 				}
 				out = append(out, feature.Problem{Severity: feature.Error, Code: codeXDSRefused, Subject: subject,
 					Expected: "the client accepts its configuration",

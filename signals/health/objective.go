@@ -11,7 +11,7 @@ import (
 )
 
 var codeLatencyHigh = problem.Declare("latency-high", problem.Warning, "Latency is too high",
-	"The 99th percentile of a service's latency is above [its objective](observe.md#objectives).",
+	"The 99th percentile of a service's latency is above [its objective](../operate/observe.md#objectives).",
 	problem.HurtsAsWarning, problem.Symptom)
 
 // totalPercent is the share of failed calls from which a failure is total.

@@ -14,11 +14,11 @@ import (
 )
 
 var codeCallsDenied = problem.Declare("calls-denied", problem.Warning, "Calls are denied",
-	"An access policy, a strict port or an egress policy [keeps refusing](observe.md#refusals) a caller.",
+	"An access policy, a strict port or an egress policy [keeps refusing](signals.md#refusals) a caller.",
 	problem.HurtsAsWarning, problem.CountsCalls)
 
 var codeCallsRateLimited = problem.Declare("calls-rate-limited", problem.Warning, "Calls are rate-limited",
-	"A rate limit of a TrafficPolicy [keeps refusing](observe.md#refusals) a caller.",
+	"A rate limit of a TrafficPolicy [keeps refusing](signals.md#refusals) a caller.",
 	problem.HurtsAsWarning, problem.CountsCalls)
 
 // minRefusals is how many of a caller's recent calls must have been refused.

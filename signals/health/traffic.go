@@ -13,8 +13,8 @@ import (
 
 var (
 	codeRequestsFailing = problem.Declare("requests-failing", problem.Error|problem.Warning, "Requests are failing",
-		"Clients report that more requests to a service fail than [its objective](observe.md#objectives) allows. It is an error if "+
-			"nearly all do. The message has the leading [cause](observe.md#causes).",
+		"Clients report that more requests to a service fail than [its objective](../operate/observe.md#objectives) allows. It is an error if "+
+			"nearly all do. The message has the leading [cause](signals.md#causes).",
 		problem.HurtsAsWarning, problem.Symptom, problem.CountsCalls)
 	codeConnectionsFailing = problem.Declare("connections-failing", problem.Error|problem.Warning, "Connections are failing",
 		"Like `requests-failing`, for TCP connections.",

@@ -18,7 +18,7 @@ import (
 )
 
 var codeCallerFault = problem.Declare("caller-fault", problem.Warning, "Calls fail on the caller's side",
-	"A caller [asks for a name or a port that does not exist](observe.md#faults-of-the-caller), speaks the wrong protocol, or has a "+
+	"A caller [asks for a name or a port that does not exist](signals.md#faults-of-the-caller), speaks the wrong protocol, or has a "+
 		"starved Envoy.",
 	problem.HurtsAsWarning)
 

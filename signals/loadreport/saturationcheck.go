@@ -14,13 +14,13 @@ import (
 
 var (
 	codeRequestsHanging = problem.Declare("requests-hanging", problem.Warning, "Requests are hanging",
-		"Requests wait for a server that [has stopped answering](observe.md#hanging-servers).",
+		"Requests wait for a server that [has stopped answering](signals.md#hanging-servers).",
 		problem.HurtsAsWarning, problem.Symptom)
 	codeBreakerSaturated = problem.Declare("breaker-saturated", problem.Warning, "Circuit breaker is nearly full",
-		"A client steadily uses 80 % or more of a limit of its [circuit breaker](observe.md#saturation).",
+		"A client steadily uses 80 % or more of a limit of its [circuit breaker](signals.md#saturation).",
 		problem.Symptom)
 	codeBreakerOverflowing = problem.Declare("breaker-overflowing", problem.Warning, "Circuit breaker refuses requests",
-		"A [circuit breaker](observe.md#saturation) has refused at least three requests or connections in the last minute, and "+
+		"A [circuit breaker](signals.md#saturation) has refused at least three requests or connections in the last minute, and "+
 			"some of them in the last 20 seconds.",
 		problem.HurtsAsWarning, problem.Symptom)
 )

@@ -1,4 +1,4 @@
-// Package file parses and watches a services file. docs/objects.md describes the format for
+// Package file parses and watches a services file. docs/reference/objects.md describes the format for
 // users.
 //
 // Parsing is strict: unknown and repeated keys are errors. All errors are reported together, with

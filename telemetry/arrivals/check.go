@@ -18,7 +18,7 @@ import (
 )
 
 var codeStillCalled = problem.Declare("still-called", problem.Warning, "Clients call a withdrawn endpoint",
-	"A client [keeps calling](connections.md) an endpoint that is evacuated, drilled, in maintenance or unhealthy. Its calls "+
+	"A client [keeps calling](../clients/connections.md) an endpoint that is evacuated, drilled, in maintenance or unhealthy. Its calls "+
 		"will fail when the endpoint stops.")
 
 // reportAfter is how long after a withdrawal a call is a problem.

@@ -14,7 +14,7 @@ import (
 )
 
 var codeEndpointFlapping = problem.Declare("endpoint-flapping", problem.Warning, "Some endpoints keep failing and coming back",
-	"An endpoint [has failed or crashed, and come back](observe.md#find-the-endpoint-that-fails), twice within a minute or three times "+
+	"An endpoint [has failed or crashed, and come back](../operate/observe.md#find-the-endpoint-that-fails), twice within a minute or three times "+
 		"within five. A clean stop does not count.",
 	problem.ServerFault)
 

@@ -13,7 +13,7 @@ import (
 )
 
 var codeProcessorSkipped = problem.Declare("processor-skipped", problem.Warning, "Requests skip their external processor",
-	"An [external processor](ingress.md#extend-the-gateway) has failed within the last minute, and `failOpen` has let requests pass without it.")
+	"An [external processor](../ingress/edge-policies.md#extend-the-gateway) has failed within the last minute, and `failOpen` has let requests pass without it.")
 
 const listedFor = time.Minute
 

@@ -29,7 +29,7 @@ import (
 	"github.com/federator/federator/test/support/must"
 )
 
-// These tests follow docs/adoption.md with an application that has its own names, its own ingress controller (Traefik) and
+// These tests follow docs/failover/keep-name.md with an application that has its own names, its own ingress controller (Traefik) and
 // its own DNS provider (gdnsd). adoptioncalls_test.go has its clients, and logs the figures of that guide.
 
 func TestAdoptionInOneNetwork(t *testing.T) {
@@ -172,7 +172,7 @@ func (a *adoption) proveInThreeCommands() {
 }
 
 func (a *adoption) checkTheExport() {
-	secret, _, _ := strings.Cut(a.sample("adoption.md", "kind: ResolutionPolicy"), "---")
+	secret, _, _ := strings.Cut(a.sample("failover/keep-name.md", "kind: ResolutionPolicy"), "---")
 	a.inCluster(a.central, "apply", "-f", a.writeFile("secret.yaml", secret))
 	for _, c := range a.clusters {
 		a.succeeds("", "unexport web-metrics -n shop --context "+c.context)
@@ -252,7 +252,7 @@ func (a *adoption) istioWouldReach(service string) {
 func (a *adoption) letTheProviderFollow() {
 	a.applyPolicy(outsideTraffic)
 	for _, c := range a.clusters {
-		a.inCluster(c, "apply", "-f", a.writeFile("ingress.yaml", a.sample("adoption.md", "kind: Ingress")))
+		a.inCluster(c, "apply", "-f", a.writeFile("ingress.yaml", a.sample("failover/keep-name.md", "kind: Ingress")))
 	}
 	const plan = "drill plan --strict=false --evacuate us-west --service shop/web --context us-west"
 	a.awaitOutput("the outside traffic of shop/web will move", plan)
@@ -266,7 +266,7 @@ const outsideTraffic = "outsideTraffic: {providerDelay: 15s}"
 
 // applyPolicy applies the guide's policy with more lines, and with the times of this test.
 func (a *adoption) applyPolicy(lines ...string) {
-	policy := strings.Replace(a.sample("adoption.md", "kind: ResolutionPolicy"), "[1m]", "[6s]", 1)
+	policy := strings.Replace(a.sample("failover/keep-name.md", "kind: ResolutionPolicy"), "[1m]", "[6s]", 1)
 	a.inCluster(a.west, "apply", "-f", a.writeFile("drill.yaml", policy+"  ramp: 1s\n  "+strings.Join(lines, "\n  ")+"\n"))
 }
 

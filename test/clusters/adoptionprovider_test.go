@@ -33,7 +33,7 @@ type outsideUsers struct {
 	calls     int
 }
 
-// startProvider runs gdnsd with the settings of docs/outside.md. It checks every 3 s, follows after two checks, and has a TTL of 5 s.
+// startProvider runs gdnsd with the settings of docs/failover/outside-traffic.md. It checks every 3 s, follows after two checks, and has a TTL of 5 s.
 func (a *adoption) startProvider() *outsideUsers {
 	u := &outsideUsers{ingresses: map[string]string{}}
 	balancer := func(c *cluster) string {
@@ -48,7 +48,7 @@ func (a *adoption) startProvider() *outsideUsers {
 		"192.0.2.1", balancer(a.west), "198.51.100.1", balancer(a.central),
 		"interval => 10", "interval => 3", "timeout => 3", "timeout => 2", "_thresh => 3", "_thresh => 2",
 		"-m 2", "--noproxy '*' -m 1.5", "https:", "http:", "/healthz", "/",
-	).Replace(a.sample("outside.md", "extmon"))
+	).Replace(a.sample("failover/outside-traffic.md", "extmon"))
 	for address := range u.ingresses {
 		if !strings.Contains(config, address) {
 			a.Fatalf("the sample for gdnsd has other addresses than expected:\n%s", config)

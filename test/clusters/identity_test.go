@@ -16,8 +16,8 @@ import (
 	"github.com/federator/federator/test/support/must"
 )
 
-// podOfTheManual runs the pod of docs/identity.md, with the gRPC server and client of
-// docs/xds.md in it.
+// podOfTheManual runs the pod of docs/mesh/identities.md, with the gRPC server and client of
+// docs/clients/grpc.md in it.
 func podOfTheManual(t *testing.T) {
 	f := need(t)
 	s, c := newShop(t, f, "identity"), f.cluster("eu-central")
@@ -50,12 +50,12 @@ func (s *shop) startPod(c *cluster, containers ...string) {
 	s.Helper()
 	s.apply(c, s.command(c, "svid", "trust"))
 	s.apply(c, `{apiVersion: v1, kind: ServiceAccount, metadata: {name: checkout}}`)
-	page, err := os.ReadFile(root + "/docs/identity.md")
+	page, err := os.ReadFile(root + "/docs/mesh/identities.md")
 	must.OK(s.T, err)
 	_, rest, _ := strings.Cut(string(page), "```yaml\napiVersion: v1\nkind: Pod\n")
 	pod, _, found := strings.Cut(rest, "  containers:\n")
 	if !found {
-		s.Fatal("docs/identity.md has no pod")
+		s.Fatal("docs/mesh/identities.md has no pod")
 	}
 	s.apply(c, "apiVersion: v1\nkind: Pod\n"+strings.Replace(pod, "namespace: shop", "labels: {app: grpc}", 1)+"  containers: ["+strings.Join(containers, ", ")+"]")
 }

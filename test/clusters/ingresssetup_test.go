@@ -57,7 +57,7 @@ func ingressFromInstallationToRemoval(t *testing.T, f *federation, c *cluster) {
 // applyExample applies the first example of a section of the manual.
 func (s *ingressStory) applyExample(heading string) {
 	s.Helper()
-	page, err := os.ReadFile(root + "/docs/ingress.md")
+	page, err := os.ReadFile(root + "/docs/ingress/set-up.md")
 	must.OK(s.T, err)
 	_, section, _ := strings.Cut(string(page), "\n### "+heading+"\n")
 	_, example, _ := strings.Cut(section, "```yaml\n")

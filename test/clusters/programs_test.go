@@ -32,7 +32,7 @@ type application struct {
 	legacy space
 }
 
-// TestProgramsGoFromPlaintextToStrictMTLS takes the steps of docs/sidecars.md under load, and logs what the commands print.
+// TestProgramsGoFromPlaintextToStrictMTLS takes the steps of docs/mesh/sidecars.md under load, and logs what the commands print.
 func TestProgramsGoFromPlaintextToStrictMTLS(t *testing.T) {
 	a := startApplication(t)
 	a.federator("ca", "set", "--workload", "2m", "--yes") // a new root waits until the certificates have expired

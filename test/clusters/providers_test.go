@@ -59,7 +59,7 @@ type provider struct {
 	name    string // of the cluster, its region and its network
 	profile controlplane.Profile
 	// settings are the flags of install, or the values of the chart, separated by spaces. They must be only what
-	// docs/providers.md asks for on this provider.
+	// docs/install/providers.md asks for on this provider.
 	settings string
 	// usualReplicas keeps the default numbers of replicas and gateways. Otherwise there is one of each, which is faster.
 	usualReplicas bool
@@ -148,7 +148,7 @@ func (h hosted) diagnosis() string {
 	return out.String()
 }
 
-// withInstall follows docs/kubernetes.md and docs/networks.md.
+// withInstall follows docs/install/kubernetes.md and docs/install/networks.md.
 type withInstall struct{}
 
 func (withInstall) form(h hosted) {
@@ -173,7 +173,7 @@ func (withInstall) upgrade(h hosted, c *cluster) {
 	h.succeeds("up to date", "install --dry-run --context "+c.context)
 }
 
-// withHelm follows docs/helm.md.
+// withHelm follows docs/install/helm.md.
 type withHelm struct{}
 
 func (withHelm) form(h hosted) {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	pagePath = "../../docs/performance.md"
+	pagePath = "../../docs/reference/measurements.md"
 	rounds   = 5
 	// stall is the delay of the simulated WAN from which a round is repeated. Package verdicts has the same limit.
 	stall    = time.Second

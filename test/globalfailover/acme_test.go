@@ -177,7 +177,7 @@ func (w *issuing) rights() {
 
 // sample returns the first block of code about the zone that contains a text.
 func (w *issuing) sample(text string) string {
-	page := manual.Section(w, "../../docs/ingress.md", "## Global failover")
+	page := manual.Page(w, "../../docs/ingress/acme.md")
 	for _, block := range regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```").FindAllStringSubmatch(page, -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
@@ -275,7 +275,7 @@ func (w *issuing) orderInTwoRegions() {
 	flags := fmt.Sprintf(" --accept-tos --path %s --server %s --dns.resolvers %s -d ", dir, directory, publicAddress(third))
 	script := w.localized(w.central, "RFC2136_NAMESERVER")
 	if !strings.Contains(w.central.gateway.Exec("lego", "run", "--help").Out, "--dns.propagation.wait") { // Debian has lego 4
-		page := manual.Section(w, "../../docs/ingress.md", "## Global failover")
+		page := manual.Page(w, "../../docs/ingress/acme.md")
 		environment, _, _ := strings.Cut(script, "lego run")
 		script = environment + regexp.MustCompile("With lego 4[^`]*`(.*)`").FindStringSubmatch(page)[1]
 	}

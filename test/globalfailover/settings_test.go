@@ -99,7 +99,7 @@ func (w *edge) expiringCertificate() {
 	}
 
 	// The manual's alert selects this certificate, and neither the gateway's own nor that of its CA.
-	manual, err := os.ReadFile("../../docs/ingress.md")
+	manual, err := os.ReadFile("../../docs/ingress/set-up.md")
 	w.Must(err)
 	selector := regexp.MustCompile(`\{__name__=~"(.*)"\}`).FindSubmatch(manual)
 	page, err := w.central.client.Get(w.central.gateway.URL(ingress.StatusPort) + "/stats/prometheus")(context.Background())

@@ -44,7 +44,7 @@ func (w *site) regions() []*region { return []*region{w.west, w.central, w.east}
 
 // sample returns the first YAML sample of the manual's page that contains a text.
 func (w *site) sample(text string) string {
-	page := manual.Section(w, "../../docs/ingress.md", "## Global failover")
+	page := manual.Page(w, "../../docs/ingress/global-failover.md")
 	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]

@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/ingresstest"
 	"github.com/federator/federator/test/support/issuer"
+	"github.com/federator/federator/test/support/manual"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -142,11 +143,10 @@ func (r *edgeRegion) awaitAdmitted(t *testing.T, limit int, url string, header f
 	})
 }
 
-// manualExample returns the example of docs/ingress.md that has a policy.
+// manualExample returns the example of docs/ingress that has a policy.
 func manualExample(t *testing.T, policy string) string {
-	manual, err := os.ReadFile("../../docs/ingress.md")
-	must.OK(t, err)
-	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(manual), -1) {
+	pages := manual.Page(t, "../../docs/ingress/set-up.md") + manual.Page(t, "../../docs/ingress/edge-policies.md")
+	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(pages, -1) {
 		if strings.Contains(example[1], "metadata: {name: "+policy+",") {
 			return example[1]
 		}

@@ -18,10 +18,10 @@ import (
 	"github.com/federator/federator/test/support/manual"
 )
 
-// TestTheGuide follows docs/ingress.md with an agent, on ports that need no privilege.
+// TestTheGuide follows docs/ingress/machines.md with an agent, on ports that need no privilege.
 func TestTheGuide(t *testing.T) {
 	t.Parallel()
-	page := manual.Section(t, "../../docs/ingress.md", "## On machines")
+	page := manual.Page(t, "../../docs/ingress/machines.md")
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1)
 	if len(examples) != 2 || !strings.Contains(page, "envoy -c envoy.yaml "+strings.Join(envoyprocess.IngressFlags(), " ")) {
 		t.Fatalf("expected examples for HTTP and HTTPS, and the flags %s", envoyprocess.IngressFlags())

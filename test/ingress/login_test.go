@@ -64,7 +64,7 @@ type loginRegion struct {
 func TestALoginSurvivesTheLossOfItsRegion(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-	const site, heading = "https://api.example.com:8443", "### Single sign-on"
+	const site, heading = "https://api.example.com:8443", "## Single sign-on"
 	install := exec.Command("make", "--silent", "--no-print-directory", "-C", "../..", "login-tools")
 	install.Stderr = os.Stderr
 	printed, err := install.Output()
@@ -83,7 +83,7 @@ func TestALoginSurvivesTheLossOfItsRegion(t *testing.T) {
 	for _, name := range []string{"west", "east"} {
 		ip := f.Address()
 		config := strings.NewReplacer("https://login.example.com", "http://"+provider+":8080", "0.0.0.0", ip).
-			Replace(samples(t, "ingress.md", heading, "toml")[0])
+			Replace(samples(t, "ingress/edge-policies.md", heading, "toml")[0])
 		r := &loginRegion{agent: f.Replicas(name)[0]}
 		r.stopProxy = launch(t, f, ip+":4180", "env", "OAUTH2_PROXY_"+clientSecret, cookieSecret,
 			filepath.Join(tools, "bin", "oauth2-proxy"), "--config", f.Write(name+".cfg", config))
@@ -93,7 +93,8 @@ func TestALoginSurvivesTheLossOfItsRegion(t *testing.T) {
 		regions[name] = r
 	}
 	west, east := regions["west"], regions["east"]
-	objects := samples(t, "ingress.md", "### Serve HTTPS", "yaml")[0] + "---\n" + samples(t, "ingress.md", heading, "yaml")[0]
+	objects := samples(t, "ingress/set-up.md", "### Serve HTTPS", "yaml")[0] + "---\n" +
+		samples(t, "ingress/edge-policies.md", heading, "yaml")[0]
 	if output := awaitCommand(t, west.agent, "", "apply", "-f", f.Write("login.yaml", objects)); strings.Contains(output, "warning") {
 		t.Errorf("the manual's objects cause a warning: %s", output)
 	}

@@ -58,11 +58,11 @@ func (r *migratingRegion) serve(w http.ResponseWriter, request *http.Request) {
 	}
 }
 
-// TestTheGuideFromIngressNginx runs the samples of docs/ingress-nginx.md in two regions, with shorter steps.
+// TestTheGuideFromIngressNginx runs the samples of docs/migrate/ingress-nginx.md in two regions, with shorter steps.
 func TestTheGuideFromIngressNginx(t *testing.T) {
 	suite.Full.Require(t)
 	t.Parallel()
-	const page, url = "ingress-nginx.md", "http://shop.example.com/Cart"
+	const page, url = "migrate/ingress-nginx.md", "http://shop.example.com/Cart"
 	inFront := samples(t, page, "## 3. Put the gateway in front of ingress-nginx", "yaml")
 	// The machine may be busy, so that latency says nothing.
 	rollout := strings.Replace(samples(t, page, "## 4. Take ingress-nginx out of the path", "yaml")[0],

@@ -246,7 +246,7 @@ func checkDrillValidation(t *testing.T, c *controlplane.Cluster) {
 
 // checkManualExamples has the API server look at what the manual tells users to write.
 func checkManualExamples(t *testing.T, c *controlplane.Cluster) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	must.OK(t, err)
 	tried := map[string]int{}
 	for _, page := range pages {

@@ -195,7 +195,7 @@ func (s *shop) drill(flags ...string) (out string, code int, restored time.Time)
 	return string(printed), cmd.ProcessState.ExitCode(), restored
 }
 
-// The table in docs/connections.md has the figures that this test logs.
+// The table in docs/reference/measurements.md has the figures that this test logs.
 func TestRealClientsAreSeenAndMoved(t *testing.T) {
 	place := world.New(t, "west", "east")
 	west := place.Place("west", "west-0")

@@ -98,7 +98,7 @@ func exposureTable(t *testing.T) map[string][]exposure {
 	table := map[string][]exposure{}
 	code := regexp.MustCompile("`([^`]+)`")
 	program := ""
-	for line := range strings.Lines(manual.Section(t, "../../docs/security.md", "### With default settings")) {
+	for line := range strings.Lines(manual.Section(t, "../../docs/reference/security.md", "### With default settings")) {
 		cells := strings.Split(line, "|")
 		if len(cells) != 7 || !code.MatchString(cells[2]) {
 			continue

@@ -33,15 +33,15 @@ func TestTheRulesPassTheirTests(t *testing.T) {
 }
 
 func TestEveryAlertHasARunbookAndATest(t *testing.T) {
-	rules, tests, runbooks := read(t, shipped+"rules.yaml"), read(t, shipped+"rules_test.yaml"), read(t, "../../docs/alerts.md")
+	rules, tests, runbooks := read(t, shipped+"rules.yaml"), read(t, shipped+"rules_test.yaml"), read(t, "../../docs/operate/alerts.md")
 	alerts := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1)
 	if sections := strings.Count(runbooks, "\n### Federator"); sections != len(alerts) {
 		t.Errorf("found %d alerts and %d runbooks", len(alerts), sections)
 	}
 	for _, found := range alerts {
 		name := found[1]
-		if !strings.Contains(rules, "docs/alerts.md#"+strings.ToLower(name)+"\n") || !strings.Contains(runbooks, "\n### "+name+"\n") {
-			t.Errorf("%s needs a runbook_url that leads to its section of docs/alerts.md", name)
+		if !strings.Contains(rules, "docs/operate/alerts.md#"+strings.ToLower(name)+"\n") || !strings.Contains(runbooks, "\n### "+name+"\n") {
+			t.Errorf("%s needs a runbook_url that leads to its section of docs/operate/alerts.md", name)
 		}
 		if !strings.Contains(tests, "alertname: "+name+"\n") {
 			t.Errorf("%s has no test in which it fires", name)
@@ -51,12 +51,12 @@ func TestEveryAlertHasARunbookAndATest(t *testing.T) {
 
 // The manual lists exactly the metrics that exist, which package docs tests.
 func TestRulesAndDashboardsUseOnlyMetricsThatExist(t *testing.T) {
-	manual := read(t, "../../docs/alerts.md")
+	manual := read(t, "../../docs/reference/metrics.md")
 	metric := regexp.MustCompile(`[^:](federator_\w+?)(?:_bucket|_sum|_count)?\b`)
 	for _, file := range []string{"rules.yaml", "federation.json", "service.json"} {
 		for _, found := range metric.FindAllStringSubmatch(read(t, shipped+file), -1) {
 			if !strings.Contains(manual, "| `"+found[1]+"` |") {
-				t.Errorf("%s uses %s, which docs/alerts.md does not list", file, found[1])
+				t.Errorf("%s uses %s, which docs/reference/metrics.md does not list", file, found[1])
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-// Package performance measures real agents for docs/performance.md. Run it with "make bench-report".
+// Package performance measures real agents for docs/reference/measurements.md. Run it with "make bench-report".
 //
 // The package adds large services files, fine-grained polling, and readings of CPU time and memory
 // to test/support/fleet. It needs Linux. Package result records the measurements.

@@ -14,7 +14,7 @@ var (
 
 // The manual has every metric of the program and no other: go test ./docs sees to it.
 func TestMetricsStay(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/alerts.md")
+	manual, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}

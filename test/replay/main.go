@@ -1,6 +1,6 @@
 // Command replay runs seeds of a simulated federation on a patched Go runtime, in which a seed also fixes the order of goroutines,
 // timers and maps. Two runs of a seed then send the same packets at the same moments. Run it with make replay; see
-// docs/development.md.
+// CONTRIBUTING.md.
 package main
 
 import (

@@ -93,19 +93,19 @@ func (s *site) export() {
 	}
 }
 
-// sample returns the first code block under a heading of the manual, with the addresses of this site.
-func (s *site) sample(heading string) string {
-	parts := strings.Split(manual.Section(s, "../../docs/dns.md", heading), "```")
+// sample returns the first code block under a heading of a page in docs/clients, with the addresses of this site.
+func (s *site) sample(page, heading string) string {
+	parts := strings.Split(manual.Section(s, "../../docs/clients/"+page, heading), "```")
 	if len(parts) < 3 {
-		s.Fatalf("docs/dns.md has no sample under %q", heading)
+		s.Fatalf("docs/clients/%s has no sample under %q", page, heading)
 	}
 	_, text, _ := strings.Cut(parts[1], "\n")
 	return s.addresses.Replace(text)
 }
 
 // printed returns a sample, which must be what "dns config" prints.
-func (s *site) printed(heading, program string) string {
-	text := s.sample(heading)
+func (s *site) printed(page, heading, program string) string {
+	text := s.sample(page, heading)
 	if result := s.west[0].CLI("dns", "config", program); result.Out != text {
 		s.Errorf("dns config %s prints\n%s%s\nbut the manual has\n%s", program, result.Out, result.Err, text)
 	}
@@ -130,12 +130,12 @@ func (s *site) useResolver(m *world.Machine, address string) {
 func (s *site) startUnbound(m *world.Machine) {
 	base := "server:\n username: \"\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n do-ip6: no\n private-address: 10.0.0.0/8\n" +
 		"forward-zone:\n name: .\n forward-addr: " + s.outside.Address() + "\n"
-	m.Launch("unbound", m.Command("unbound", "-d", "-c", s.File("unbound.conf", base+s.printed("### Unbound", "unbound"))))
+	m.Launch("unbound", m.Command("unbound", "-d", "-c", s.File("unbound.conf", base+s.printed("dns.md", "## Unbound", "unbound"))))
 	s.useResolver(m, "127.0.0.1")
 }
 
 func (s *site) startDnsmasq(m *world.Machine) {
-	s.startDnsmasqWith(m, s.printed("### dnsmasq", "dnsmasq"))
+	s.startDnsmasqWith(m, s.printed("dns.md", "## dnsmasq", "dnsmasq"))
 }
 
 func (s *site) startDnsmasqWith(m *world.Machine, config string) {
@@ -145,10 +145,12 @@ func (s *site) startDnsmasqWith(m *world.Machine, config string) {
 }
 
 func (s *site) startCoreDNS(m *world.Machine) {
-	s.startCoreDNSWith(m, s.printed("### CoreDNS on a machine", "coredns"))
+	s.startCoreDNSWith(m, s.printed("dns.md", "## CoreDNS on a machine", "coredns"))
 }
 
-func (s *site) startClusterDNS(m *world.Machine) { s.startCoreDNSWith(m, s.sample("### CoreDNS")) }
+func (s *site) startClusterDNS(m *world.Machine) {
+	s.startCoreDNSWith(m, s.sample("cluster-dns.md", "## CoreDNS"))
+}
 
 func (s *site) startCoreDNSWith(m *world.Machine, block string) {
 	program := must.Get(controlplane.BuildCoreDNS(s.Context(), s.Output()))
@@ -168,16 +170,16 @@ func (s *site) startResolved(m *world.Machine) {
 	s.startUnbound(m)
 	users := s.readableFile("passwd", "root:x:0:0::/:/bin/sh\nsystemd-resolve:x:990:990::/:/bin/false\n")
 	m.Setup = fmt.Sprintf("mount --bind %s /etc/passwd\nmount -t tmpfs none /run\ninstall -D %s /run/systemd/resolved.conf.d/federator.conf",
-		users, s.File("resolved.conf", s.printed("### systemd-resolved", "systemd-resolved")))
+		users, s.File("resolved.conf", s.printed("dns.md", "## systemd-resolved", "systemd-resolved")))
 	m.Launch("resolved", m.Command("env", "SYSTEMD_LOG_TARGET=console", dir+"/lib/systemd/systemd-resolved"))
 	s.useResolver(m, "127.0.0.53")
 }
 
 func (s *site) startNginx(m *world.Machine) {
 	config := "daemon off; master_process off; pid " + s.Path("nginx.pid") + "; error_log stderr; events {}\nhttp { access_log off;\n"
-	m.Launch("nginx", m.Command("nginx", "-e", "stderr", "-c", s.File("nginx.conf", config+s.printed("### nginx", "nginx")+"}")))
+	m.Launch("nginx", m.Command("nginx", "-e", "stderr", "-c", s.File("nginx.conf", config+s.printed("runtimes.md", "### nginx", "nginx")+"}")))
 }
 
 func (s *site) startHAProxy(m *world.Machine) {
-	m.Launch("haproxy", m.Command("haproxy", "-db", "-f", s.File("haproxy.cfg", "global\n maxconn 500\n"+s.printed("### HAProxy", "haproxy"))))
+	m.Launch("haproxy", m.Command("haproxy", "-db", "-f", s.File("haproxy.cfg", "global\n maxconn 500\n"+s.printed("runtimes.md", "### HAProxy", "haproxy"))))
 }

@@ -30,7 +30,7 @@ type discovery struct {
 	httpClient *http.Client
 }
 
-// TestHAProxyNginxAndPrometheusFollowDNS runs the samples of docs/dns.md. The
+// TestHAProxyNginxAndPrometheusFollowDNS runs the samples of docs/clients/runtimes.md. The
 // service has more endpoints than fit into a UDP answer, and than a resolver gets.
 func TestHAProxyNginxAndPrometheusFollowDNS(t *testing.T) {
 	d := newDiscovery(t, 120, 3)
@@ -114,7 +114,7 @@ func (d *discovery) export(region string, addresses []string) {
 // block returns the sample that has a keyword, with the test's replica in the place of both of
 // the manual's, and listening on an address of the test.
 func (d *discovery) block(language, keyword, listen string) string {
-	sample := regexp.MustCompile("```" + language + "\n([^`]*" + keyword + "[^`]*)```").FindStringSubmatch(d.read(root + "/docs/dns.md"))
+	sample := regexp.MustCompile("```" + language + "\n([^`]*" + keyword + "[^`]*)```").FindStringSubmatch(d.read(root + "/docs/clients/runtimes.md"))
 	if sample == nil {
 		d.Fatalf("the manual has no %s sample with %s", language, keyword)
 	}

@@ -107,8 +107,8 @@ func TestPlainClientsGetVerdicts(t *testing.T) {
 
 // policyOfTheManual returns the manual's policy with its test request, for servers that take 45 requests a second, and a short range.
 func (p *plainShop) policyOfTheManual() string {
-	policy := regexp.MustCompile("```yaml\n([^`]*requestsPerEndpoint[^`]*)```").FindStringSubmatch(p.read(root + "/docs/what-if.md"))
-	request := regexp.MustCompile("`(testRequest: [^`]+)`").FindStringSubmatch(p.read(root + "/docs/drills.md"))
+	policy := regexp.MustCompile("```yaml\n([^`]*requestsPerEndpoint[^`]*)```").FindStringSubmatch(p.read(root + "/docs/failover/what-if.md"))
+	request := regexp.MustCompile("`(testRequest: [^`]+)`").FindStringSubmatch(p.read(root + "/docs/failover/drills.md"))
 	if policy == nil || request == nil {
 		p.Fatalf("expected a policy in what-if.md and a test request in drills.md, found %q and %q", policy, request)
 	}

@@ -35,7 +35,7 @@ type site struct {
 	start, stop func()
 }
 
-// provider is gdnsd, with a name for each safe form of the check in docs/outside.md.
+// provider is gdnsd, with a name for each safe form of the check in docs/failover/outside-traffic.md.
 type provider struct {
 	*machine
 	west, east *site
@@ -190,9 +190,9 @@ func (p *provider) newSite(region string) *site {
 	return s
 }
 
-// manual returns the sample of docs/outside.md that has a keyword.
+// manual returns the sample of docs/failover/outside-traffic.md that has a keyword.
 func (p *provider) manual(language, keyword string) string {
-	sample := regexp.MustCompile("```" + language + "\n([^`]*" + keyword + "[^`]*)```").FindStringSubmatch(p.read(root + "/docs/outside.md"))
+	sample := regexp.MustCompile("```" + language + "\n([^`]*" + keyword + "[^`]*)```").FindStringSubmatch(p.read(root + "/docs/failover/outside-traffic.md"))
 	if sample == nil {
 		p.Fatalf("the manual has no %s sample with %s", language, keyword)
 	}

@@ -42,9 +42,9 @@ func releases(t *testing.T) (all []string) {
 }
 
 func TestEveryReleaseHasAFixture(t *testing.T) {
-	rows := regexp.MustCompile(`(?m)^\| (\d+\.\d+\.\d+) \|`).FindAllSubmatch(readFile(t, "../../docs/upgrades.md"), -1)
+	rows := regexp.MustCompile(`(?m)^\| (\d+\.\d+\.\d+) \|`).FindAllSubmatch(readFile(t, "../../docs/install/upgrade.md"), -1)
 	if len(rows) == 0 {
-		t.Fatal("docs/upgrades.md has no table of releases")
+		t.Fatal("docs/install/upgrade.md has no table of releases")
 	}
 	for _, row := range rows {
 		if !slices.Contains(releases(t), string(row[1])) {

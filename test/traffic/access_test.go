@@ -123,10 +123,10 @@ func (s *scenario) securedServers() (proxyless, behindEnvoy *echoServer, sidecar
 	return proxyless, behindEnvoy, sidecar
 }
 
-// The steps follow the guide in docs/access.md, and the policies are read from it.
+// The steps follow the guide in docs/mesh/access.md, and the policies are read from it.
 func TestAccessPolicyGuide(t *testing.T) {
 	s := newScenario(t)
-	page, err := os.ReadFile("../../docs/access.md")
+	page, err := os.ReadFile("../../docs/mesh/access.md")
 	must.OK(s, err)
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(strings.NewReplacer("namespace: shop", "namespace: $NS", "shop/", "$NS/", "name: checkout}", "name: shop}").Replace(string(page)), 2)
 	defaultDeny, checkout := blocks[0][1], blocks[1][1]

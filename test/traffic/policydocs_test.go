@@ -15,7 +15,7 @@ import (
 
 // The cases have the names of the policies in the manual.
 func TestTrafficPolicyExamplesInTheManual(t *testing.T) {
-	page := manual.Section(t, "../../docs/routes.md", "## Traffic policies")
+	page := manual.Page(t, "../../docs/mesh/traffic-policies.md")
 	checks := map[string]func(*policyCase, []*echoServer){
 		"retries": func(c *policyCase, servers []*echoServer) {
 			servers[0].setBehavior(always(unavailableAnswer))

@@ -11,12 +11,11 @@ import (
 	"github.com/federator/federator/test/support/must"
 )
 
-// routeExamples returns the YAML examples of docs/routes.md, moved to the scenario's namespace.
+// routeExamples returns the YAML examples of docs/mesh/routes.md, moved to the scenario's namespace.
 func routeExamples(s *scenario) (examples []string) {
-	page, err := os.ReadFile("../../docs/routes.md")
+	page, err := os.ReadFile("../../docs/mesh/routes.md")
 	must.OK(s, err)
-	routes, _, _ := strings.Cut(string(page), "\n## Traffic policies\n")
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(routes, -1) {
+	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		examples = append(examples, strings.NewReplacer("namespace: shop", "namespace: $NS", "namespace: staging", "namespace: $NS-staging").Replace(block[1]))
 	}
 	return examples

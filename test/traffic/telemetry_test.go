@@ -263,8 +263,8 @@ func TestTheMetricsPortServesOnlyMetrics(t *testing.T) {
 
 func TestTheManualHasTheTracingExample(t *testing.T) {
 	source, sourceErr := os.ReadFile("../internal/tracingexample/tracing.go")
-	page, pageErr := os.ReadFile("../../docs/observe.md")
+	page, pageErr := os.ReadFile("../../docs/operate/telemetry.md")
 	if _, code, _ := strings.Cut(string(source), "\n)\n\n"); sourceErr != nil || pageErr != nil || !strings.Contains(string(page), "```go\n"+code+"```") {
-		t.Errorf("expected the functions of test/internal/tracingexample in docs/observe.md (errors: %v, %v)", sourceErr, pageErr)
+		t.Errorf("expected the functions of test/internal/tracingexample in docs/operate/telemetry.md (errors: %v, %v)", sourceErr, pageErr)
 	}
 }

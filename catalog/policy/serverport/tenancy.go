@@ -50,9 +50,9 @@ func (r Running) Enforces(e Endpoint) bool {
 
 // The remedies for servers that cannot enforce a policy.
 const (
-	HowToEnforceAccess = "use an xDS-enabled gRPC server, or put Envoy with --serve in front of the program (docs/xds.md)"
+	HowToEnforceAccess = "use an xDS-enabled gRPC server, or put Envoy with --serve in front of the program (docs/clients/grpc.md)"
 	HowToSetIdentities = `set "identities" in the services file, or annotate the ServiceExport with federator.dev/identities ` +
-		"(docs/xds.md); pods with a sidecar need neither"
+		"(docs/clients/grpc.md); pods with a sidecar need neither"
 )
 
 // AnyEnforces reports whether a server that receives a service's requests is known to enforce its policies.

@@ -123,7 +123,7 @@ type Capability struct {
 }
 
 // capabilities is the only record of which client supports what. The translation to xDS, the
-// warnings, the status conditions and the table in docs/routes.md all follow from it.
+// warnings, the status conditions and the table in docs/reference/routes.md all follow from it.
 var capabilities = [...]Capability{
 	{Feature: FeatureSplit, Clients: AllClients},
 	{Feature: FeatureMatch, Clients: RequestLevel},

@@ -20,11 +20,11 @@ func TestTheManualHasTheTableOfCapabilities(t *testing.T) {
 		}
 		fmt.Fprintf(&table, " %s |\n", c.Otherwise)
 	}
-	page, err := os.ReadFile("../../../docs/routes.md")
+	page, err := os.ReadFile("../../../docs/reference/routes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(page)+"\n", table.String()+"\n") {
-		t.Errorf("expected this table in docs/routes.md:\n%s", &table)
+		t.Errorf("expected this table in docs/reference/routes.md:\n%s", &table)
 	}
 }

@@ -1,4 +1,4 @@
-# Recording and alerting rules for Prometheus. docs/alerts.md explains how to load them, and has
+# Recording and alerting rules for Prometheus. docs/operate/alerts.md explains how to load them, and has
 # the runbook of each alert.
 groups:
   - name: federator.rules
@@ -45,7 +45,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Region {{ $labels.replica_region }} has no Raft leader"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionhasnoleader
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorregionhasnoleader
       - alert: FederatorReplicaDown
         expr: >-
           (up == 0)
@@ -54,7 +54,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} cannot be scraped"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicadown
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorreplicadown
       - alert: FederatorReplicaNotReady
         expr: >-
           (federator_replica_ready == 0)
@@ -63,7 +63,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} is not ready"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicanotready
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorreplicanotready
       - alert: FederatorReplicaHalted
         expr: >-
           (federator_state_halted == 1)
@@ -71,7 +71,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} has halted at a Raft command that it does not know"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorreplicahalted
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorreplicahalted
       - alert: FederatorDiskWritesFail
         expr: >-
           (federator_state_disk_troubles > 0)
@@ -79,7 +79,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} cannot write to its disk"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordiskwritesfail
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordiskwritesfail
       - alert: FederatorDiskHung
         expr: >-
           (federator_state_disk_stalled_seconds > 10)
@@ -87,7 +87,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of replica {{ $labels.replica }} of {{ $labels.replica_region }} completes no writes"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordiskhung
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordiskhung
       - alert: FederatorDiskSlow
         expr: >-
           (histogram_quantile(0.9, sum by (job, instance, le) (rate(federator_state_disk_write_seconds_bucket[5m]))) > 0.5)
@@ -96,7 +96,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Raft's writes are slow on replica {{ $labels.replica }} of {{ $labels.replica_region }}"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordiskslow
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordiskslow
       - alert: FederatorRegionUnreachable
         expr: >-
           avg by (replica_region, region) (federator_gossip_region_silent
@@ -105,7 +105,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Most replicas of {{ $labels.replica_region }} cannot reach region {{ $labels.region }}"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionunreachable
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorregionunreachable
       - alert: FederatorRegionIsolated
         expr: >-
           avg by (replica_region) (federator_gossip_isolated
@@ -114,7 +114,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Region {{ $labels.replica_region }} cannot reach any other region"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorregionisolated
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorregionisolated
       - alert: FederatorPathDown
         expr: >-
           avg by (replica_region, region) (sum without (state) (federator_gateway_path_state{state=~"down|no-remote-gateway"})
@@ -123,7 +123,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The gateways of {{ $labels.replica_region }} have no path to region {{ $labels.region }}"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorpathdown
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorpathdown
       - alert: FederatorNoReadyGateway
         expr: >-
           avg by (replica_region) (federator_gateway_path_state{state="no-local-gateway"}
@@ -132,7 +132,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Region {{ $labels.replica_region }} has no ready gateway to other networks"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatornoreadygateway
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatornoreadygateway
       - alert: FederatorDataStale
         expr: >-
           (federator_peering_replication_link_freshness_seconds > 30
@@ -142,7 +142,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} receives no updates from region {{ $labels.region }}"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordatastale
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordatastale
       - alert: FederatorKubernetesAPIUnavailable
         expr: >-
           (federator_kube_stale_seconds > 60)
@@ -150,7 +150,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} cannot watch its Kubernetes cluster"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorkubernetesapiunavailable
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorkubernetesapiunavailable
       - alert: FederatorClockSkew
         expr: >-
           max by (replica_region, region) (abs(federator_gossip_clock_skew_seconds)
@@ -159,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Clocks in {{ $labels.replica_region }} and {{ $labels.region }} differ by more than 30 seconds"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorclockskew
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorclockskew
       - alert: FederatorCARotationOverdue
         expr: >-
           min by (replica_region) (federator_ca_seconds_left{level="intermediate"}
@@ -168,7 +168,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The CA of region {{ $labels.replica_region }} expires in less than 20 days"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcarotationoverdue
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorcarotationoverdue
       - alert: FederatorCertificateExpiresSoon
         expr: >-
           (federator_ca_seconds_left{level="leaf"} < 6 * 3600)
@@ -177,7 +177,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} has a certificate that expires in less than 6 hours"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcertificateexpiressoon
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorcertificateexpiressoon
       - alert: FederatorProcessPaused
         expr: >-
           (increase(federator_gossip_pauses_total[10m]) > 6)
@@ -186,7 +186,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} is often paused"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorprocesspaused
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorprocesspaused
       - alert: FederatorGossipUndecryptable
         expr: >-
           (rate(federator_gossip_dropped_total{reason="undecryptable"}[5m]) > 1)
@@ -195,7 +195,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} receives gossip that it cannot decrypt"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorgossipundecryptable
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorgossipundecryptable
       - alert: FederatorDNSRateLimited
         expr: >-
           (rate(federator_dns_limited_total[5m]) > 0)
@@ -204,7 +204,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} limits the rate of DNS queries"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatordnsratelimited
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatordnsratelimited
       - alert: FederatorXDSUpdatesRejected
         expr: >-
           (sum by (job, instance) (increase(federator_xds_refusals_total[10m])) > 0)
@@ -212,7 +212,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replica {{ $labels.replica }} of {{ $labels.replica_region }} has xDS clients that reject updates"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorxdsupdatesrejected
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorxdsupdatesrejected
       # A short burst stays in a window of five minutes for longer than these alerts wait. So each also requires that it
       # has not ended three minutes ago. Load reports count retried tries and callers who leave as errors, so those of
       # Envoys count only for a service without golden signals.
@@ -231,7 +231,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "More than 5 % of the requests to {{ $labels.destination_service }} fail"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceerrorratehigh
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorserviceerrorratehigh
       - alert: FederatorRequestsFailing
         expr: >-
           (
@@ -244,7 +244,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "More requests to {{ $labels.destination_service }} ({{ $labels.destination_kind }}) fail than its objective allows"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestsfailing
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorrequestsfailing
       - alert: FederatorConnectionsFailing
         expr: >-
           (
@@ -257,7 +257,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "More TCP connections to {{ $labels.destination_service }} ({{ $labels.destination_kind }}) fail than its objective allows"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorconnectionsfailing
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorconnectionsfailing
       # The objective is that of a TrafficPolicy. Otherwise it is 0.2 seconds, unless a rule of your own records
       # federator:latency_objective:seconds, either for one destination_service or without that label.
       - alert: FederatorLatencyHigh
@@ -279,7 +279,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "The 99th percentile of the latency of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) is above its objective"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorlatencyhigh
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorlatencyhigh
       - alert: FederatorRequestsHanging
         expr: >-
           max by (destination_kind, destination_service) (federator_saturation_hanging_requests) > 0
@@ -287,7 +287,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "The servers of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) have stopped answering"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrequestshanging
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorrequestshanging
       - alert: FederatorCircuitBreakerSaturated
         expr: >-
           max by (destination_kind, destination_service) (federator_saturation_breaker_ratio) >= 0.8
@@ -295,7 +295,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "A client of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) uses 80 % or more of its circuit breaker"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakersaturated
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorcircuitbreakersaturated
       - alert: FederatorCircuitBreakerOverflowing
         expr: >-
           sum by (destination_kind, destination_service) (increase(federator_saturation_overflows_total[5m])) >= 3
@@ -303,7 +303,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "The circuit breaker of {{ $labels.destination_service }} ({{ $labels.destination_kind }}) refuses requests"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorcircuitbreakeroverflowing
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorcircuitbreakeroverflowing
       - alert: FederatorRolloutStuck
         expr: >-
           max by (replica_region, destination_service) (federator_rollout_holding{reason!~"interval|other-regions|paused"}
@@ -312,7 +312,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "Region {{ $labels.replica_region }} has held the rollout of {{ $labels.destination_service }} for an hour"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorrolloutstuck
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorrolloutstuck
       - alert: FederatorBreakerOpen
         expr: >-
           max by (replica_region, destination_service, destination_region) (federator_error_failover_breakers{state!="probing"}
@@ -321,7 +321,7 @@ groups:
         labels: {severity: warning, service: "{{ $labels.destination_service }}"}
         annotations:
           summary: "Clients in {{ $labels.replica_region }} avoid {{ $labels.destination_service }} in {{ $labels.destination_region }}, because its requests fail"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorbreakeropen
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorbreakeropen
   # Every replica exports the health, so these rules drop the labels of replicas.
   - name: federator.health
     rules:
@@ -332,7 +332,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Service {{ $labels.service }} is unhealthy"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorserviceunhealthy
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorserviceunhealthy
       - alert: FederatorObjectUnhealthy
         expr: >-
           max by (object) (federator_health_object{level="unhealthy"})
@@ -340,7 +340,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.object }} is unhealthy"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorobjectunhealthy
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorobjectunhealthy
       - alert: FederatorUsersAffected
         expr: >-
           max by (code, service, object) (federator_problems{impact="users"})
@@ -348,7 +348,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Calls fail or are slow: {{ $labels.code }} {{ $labels.service }}{{ $labels.object }}"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorusersaffected
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorusersaffected
       - alert: FederatorWorkloadAtRisk
         expr: >-
           max by (code, service, object) (federator_problems{code=~"workload-certificate-expiring|sidecar-out-of-memory"})
@@ -356,7 +356,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A workload needs attention: {{ $labels.code }} {{ $labels.service }}{{ $labels.object }}"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorworkloadatrisk
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorworkloadatrisk
       - alert: FederatorHealthUnknown
         expr: >-
           max by (replica_region) (federator_health_current
@@ -365,4 +365,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No replica of {{ $labels.replica_region }} finishes its checks"
-          runbook_url: https://github.com/federator/federator/blob/main/docs/alerts.md#federatorhealthunknown
+          runbook_url: https://github.com/federator/federator/blob/main/docs/operate/alerts.md#federatorhealthunknown

@@ -1,5 +1,5 @@
 # The overlay sets region, cluster and expose. agent.yaml is the agent's configuration
-# (docs/configuration.md). After a change, restart the pods:
+# (docs/reference/configuration.md). After a change, restart the pods:
 # kubectl -n federator-system rollout restart statefulset federator
 apiVersion: v1
 kind: ConfigMap

@@ -49,7 +49,7 @@ spec:
       targetPort: xds
 ---
 # Tells your DNS provider or CDN whether this region should take a service's traffic. Route
-# one path of your ingress to it (docs/outside.md).
+# one path of your ingress to it (docs/failover/outside-traffic.md).
 apiVersion: v1
 kind: Service
 metadata:

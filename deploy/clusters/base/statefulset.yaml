@@ -186,7 +186,7 @@ spec:
             items:
               - key: agent.yaml
                 path: agent.yaml
-        # The credentials of alarms, if you create this Secret (docs/drills.md).
+        # The credentials of alarms, if you create this Secret (docs/reference/drills.md).
         - name: alarms
           secret:
             secretName: federator-alarms

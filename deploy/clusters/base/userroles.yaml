@@ -1,5 +1,5 @@
 # Roles for the users of a namespace. Nothing is bound to them: bind one in a namespace, or add it
-# to the built-in roles admin and edit with a label (docs/kubernetes.md).
+# to the built-in roles admin and edit with a label (docs/reference/installation.md).
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

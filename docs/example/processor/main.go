@@ -1,4 +1,4 @@
-// Command processor is an external processor for a gateway's route with API keys; see docs/ingress.md.
+// Command processor is an external processor for a gateway's route with API keys; see docs/ingress/edge-policies.md.
 //
 // It enforces a monthly quota for each consumer, writes the consumer into the JSON body of each request, and answers
 // /overview with the answers of the services that its arguments name as NAME=URL.

@@ -12,10 +12,10 @@ import (
 
 var (
 	codeXDSNoLoadReports = problem.Declare("xds-no-load-reports", problem.Info, "Client sends no load reports",
-		"A service uses [failover on errors](failover.md#failover-on-errors), and an xDS client sends no [load "+
-			"reports](observe.md#load-reports).")
+		"A service uses [failover on errors](../failover/policies.md#failover-on-errors), and an xDS client sends no [load "+
+			"reports](signals.md#load-reports).")
 	codeErrorFailover = problem.Declare("error-failover", problem.Warning, "Traffic has failed over because of errors",
-		"A locality fails too many requests, so [failover on errors](failover.md#failover-on-errors) moves its traffic.",
+		"A locality fails too many requests, so [failover on errors](../failover/policies.md#failover-on-errors) moves its traffic.",
 		problem.OfEndpoints)
 )
 

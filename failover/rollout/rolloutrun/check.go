@@ -12,13 +12,13 @@ import (
 )
 
 var (
-	codeRolloutRunning = problem.Declare("rollout-running", problem.Info, "Rollout is running", "A [rollout](rollouts.md) is open.")
+	codeRolloutRunning = problem.Declare("rollout-running", problem.Info, "Rollout is running", "A [rollout](../mesh/rollouts.md) is open.")
 	codeRolloutStuck   = problem.Declare("rollout-stuck", problem.Warning, "Rollout is stuck",
 		"A region has held a rollout for 5 minutes longer than its interval, for example without enough requests.")
 	codeRolloutRolledBack = problem.Declare("rollout-rolled-back", problem.Info, "Rollout was rolled back",
 		"The latest rollout of a service was rolled back or refused in the last hour.")
 	codeActiveBackendMissing = problem.Declare("active-backend-missing", problem.Warning, "Active backend is missing",
-		"A service has fallen back to its own endpoints, because its [active backend](rollouts.md#the-active-backend) is not "+
+		"A service has fallen back to its own endpoints, because its [active backend](../mesh/rollouts.md#the-active-backend) is not "+
 			"exported.")
 )
 

@@ -9,15 +9,15 @@ import (
 
 var (
 	codeBundleStale = problem.Declare("bundle-stale", problem.Warning, "Trust bundle cannot be fetched",
-		"No region can fetch the bundle of [another trust domain](identity.md#outages-and-root-rotation).")
+		"No region can fetch the bundle of [another trust domain](../mesh/trust-domains.md#outages-and-root-rotation).")
 	codeBundleExpires = problem.Declare("bundle-expires", problem.Error|problem.Warning, "Trust bundle expires soon or has expired",
-		"The last root in the bundle of [another trust domain](identity.md#outages-and-root-rotation) expires within 30 days "+
+		"The last root in the bundle of [another trust domain](../mesh/trust-domains.md#outages-and-root-rotation) expires within 30 days "+
 			"(warning) or has expired (error).")
 	codeBundleForAll = problem.Declare("bundle-for-all", problem.Warning, "Every workload gets a partner's bundle",
-		"[Another trust domain](identity.md#fetch-a-partners-bundle) was added by release 0.7 or earlier without `--for`, "+
+		"[Another trust domain](../mesh/trust-domains.md#fetch-a-partners-bundle) was added by release 0.7 or earlier without `--for`, "+
 			"so every workload still gets its bundle.")
 	codeBundleEndpoint = problem.Declare("bundle-endpoint", problem.Warning, "Bundle endpoint is down",
-		"A replica's [bundle endpoint](identity.md#serve-your-bundle) cannot listen, or has no valid certificate.")
+		"A replica's [bundle endpoint](../mesh/trust-domains.md#serve-your-bundle) cannot listen, or has no valid certificate.")
 )
 
 // warnAhead is how long before a bundle expires check warns, if the bundle is not being refreshed.

@@ -16,22 +16,22 @@ import (
 
 var (
 	codeCertificateMissing = problem.Declare("certificate-missing", problem.Error, "Replica has no certificate",
-		"A replica has no [certificate](operations.md#a-certificate-has-expired-or-expires-soon).")
+		"A replica has no [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon).")
 	codeCertificateExpired = problem.Declare("certificate-expired", problem.Error, "Replica's certificate has expired",
-		"A replica's [certificate](operations.md#a-certificate-has-expired-or-expires-soon) has expired.")
+		"A replica's [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) has expired.")
 	codeCertificateExpiring = problem.Declare("certificate-expiring", problem.Warning, "Replica's certificate expires soon",
-		"A replica has not renewed its [certificate](operations.md#a-certificate-has-expired-or-expires-soon), which expires soon.")
+		"A replica has not renewed its [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon), which expires soon.")
 	codeRenewalFailing = problem.Declare("renewal-failing", problem.Warning, "Certificate renewal fails",
-		"A replica cannot renew its [certificate](operations.md#a-certificate-has-expired-or-expires-soon).")
+		"A replica cannot renew its [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon).")
 	codeIntermediateExpiring = problem.Declare("intermediate-expiring", problem.Error|problem.Warning, "Intermediate CA expires soon or has expired",
-		"A region's [intermediate CA](operations.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has "+
+		"A region's [intermediate CA](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has "+
 			"expired (error).")
 	codeRootExpiring = problem.Declare("root-expiring", problem.Error|problem.Warning, "Root CA expires soon or has expired",
-		"The [root CA](operations.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has expired (error).")
+		"The [root CA](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has expired (error).")
 	codePodsUnattested = problem.Declare("pods-unattested", problem.Warning, "Pod tokens cannot be verified",
-		"The API server does not review the tokens of [pods](identity.md#in-a-pod), so they get no certificates.")
+		"The API server does not review the tokens of [pods](../mesh/identities.md#in-a-pod), so they get no certificates.")
 	codePodsUnsigned = problem.Declare("pods-unsigned", problem.Warning, "Pods get no certificates",
-		"A [pod certificate](identity.md#from-the-kubelet) or the trust bundle cannot be written, or the region's CA expires "+
+		"A [pod certificate](../mesh/identities.md#from-the-kubelet) or the trust bundle cannot be written, or the region's CA expires "+
 			"within an hour. New pods wait.")
 )
 

@@ -13,18 +13,18 @@ import (
 
 var (
 	codeRotationWaits = problem.Declare("rotation-waits", problem.Warning|problem.Info, "CA rotation is blocked",
-		"[A rotation is waiting](ca.md#a-rotation-waits) for a region, a replica or an outdated client.")
+		"[A rotation is waiting](../operate/rotate-keys.md#a-rotation-waits) for a region, a replica or an outdated client.")
 	codeRotationPaused = problem.Declare("rotation-paused", problem.Info, "CA rotations are paused",
 		"Rotations were paused with `ca pause`.")
 	codeTaintedInUse = problem.Declare("tainted-in-use", problem.Warning|problem.Info, "Certificates of a tainted CA are in use",
-		"Workloads or operators have [certificates from a tainted CA](ca.md#what-to-do-after-a-taint).")
+		"Workloads or operators have [certificates from a tainted CA](../operate/stolen-key.md#what-to-do-after-a-taint).")
 	codeOldPin = problem.Declare("old-pin", problem.Warning|problem.Info, "A tainted root is still pinned",
-		"Workloads or operators pin a [tainted root](ca.md#a-key-was-stolen).")
+		"Workloads or operators pin a [tainted root](../operate/stolen-key.md).")
 	codeRootUnsigned = problem.Declare("root-unsigned", problem.Warning, "Next root is not signed",
-		"The next root needs a certificate from [the upstream CA](ca.md#after-the-first-import).")
+		"The next root needs a certificate from [the upstream CA](../operate/pki.md#after-the-first-import).")
 	codeRootMissing = problem.Declare("root-missing", problem.Error, "Key of the current root is missing",
 		"The authority region was [restored from a backup that is older than the current "+
-			"root](ca.md#old-pins-old-backups-long-stops), or [a handover](ca.md#retire-the-first-region) has not delivered the root.")
+			"root](certificates.md#old-pins-old-backups-long-stops), or [a handover](../operate/authority.md#retire-the-first-region) has not delivered the root.")
 )
 
 // Snapshot is the state of the key rotations, which "federator check" examines. A tainted key is one declared stolen.
@@ -171,7 +171,7 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 }
 
 var codeRootConstraints = problem.Declare("root-constraints", problem.Warning, "Name constraints reject workloads",
-	"The upstream CA has [name constraints](ca.md#name-constraints) under which OpenSSL or Java reject workloads.")
+	"The upstream CA has [name constraints](../operate/pki.md#name-constraints) under which OpenSSL or Java reject workloads.")
 
 // checkUpstreamConstraints reports an upstream CA whose name constraints make verifiers reject
 // workloads. Only a chain that release 0.2 imported, and its renewals, can have them.

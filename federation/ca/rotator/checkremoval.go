@@ -13,7 +13,7 @@ import (
 
 var codeRemovedTrusted = problem.Declare("removed-region-trusted", problem.Error|problem.Warning|problem.Info,
 	"Workloads still accept a removed region",
-	"The root is being replaced, so that [the certificates of a removed region end](ca.md#after-the-removal-of-a-region).")
+	"The root is being replaced, so that [the certificates of a removed region end](certificates.md#after-the-removal-of-a-region).")
 
 // bundleReload is the longest time until a workload loads a new bundle, which it does when it renews its certificate.
 const bundleReload = identity.MaxWorkloadTTL / 2

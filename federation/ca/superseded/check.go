@@ -11,10 +11,10 @@ import (
 
 var (
 	codeDecisionsPending = problem.Declare("decisions-pending", problem.Error, "Former authority's decisions are not applied",
-		"A former authority region removed, revoked or admitted something that the [new one](ca.md#a-takeover-during-a-partition) "+
+		"A former authority region removed, revoked or admitted something that the [new one](../operate/authority.md#a-takeover-during-a-partition) "+
 			"has not repeated within 30 s.")
 	codeRevocationOverruled = problem.Declare("revocation-overruled", problem.Warning, "Revocation is no longer in effect",
-		"A removal or revocation is no longer in effect, because [a takeover](ca.md#a-takeover-during-a-partition) has overruled "+
+		"A removal or revocation is no longer in effect, because [a takeover](../operate/authority.md#a-takeover-during-a-partition) has overruled "+
 			"it.")
 )
 

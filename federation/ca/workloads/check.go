@@ -22,7 +22,7 @@ import (
 )
 
 var codeMachineToken = problem.Declare("machine-token", problem.Warning|problem.Info, "Token does not admit new machines",
-	"New machines were refused because of [their token](machines.md#autoscaling-groups), or a group token that is in use expires soon. It is "+
+	"New machines were refused because of [their token](../failover/machines.md#autoscaling-groups), or a group token that is in use expires soon. It is "+
 		"information if the token is unknown, or has expired without a refusal.")
 
 const (

@@ -14,12 +14,12 @@ import (
 
 var (
 	codeLanesMissing = problem.Declare("lanes-missing", problem.Warning|problem.Info, "Remote endpoints have no lane",
-		"Remote endpoints have no [lane](networks.md#how-it-works). That is normal for a few seconds after an export, and a "+
+		"Remote endpoints have no [lane](networks.md#lanes). That is normal for a few seconds after an export, and a "+
 			"warning if this region cannot open lanes.")
 	codeLanesExhausted = problem.Declare("lanes-exhausted", problem.Warning, "Region has run out of lanes",
-		"Remote endpoints have no lane, because the region is at the [limit](networks.md#limits).")
+		"Remote endpoints have no lane, because the region is at the [limit](limits.md#separate-networks).")
 	codeServiceNotTunnelled = problem.Declare("service-not-tunnelled", problem.Info, "Gateways cannot carry a service",
-		"Services in other networks are headless, or have UDP or SCTP ports, which [gateways cannot carry](networks.md#limits).")
+		"Services in other networks are headless, or have UDP or SCTP ports, which [gateways cannot carry](limits.md#separate-networks).")
 )
 
 // openingGrace is how long a lane may be opening. It normally takes a second.

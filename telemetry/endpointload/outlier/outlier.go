@@ -16,7 +16,7 @@ import (
 )
 
 var codeEndpointFailing = problem.Declare("endpoint-failing", problem.Warning, "Some endpoints fail requests",
-	"An endpoint [fails far more of its requests](observe.md#find-the-endpoint-that-fails) than the service's other endpoints.",
+	"An endpoint [fails far more of its requests](../operate/observe.md#find-the-endpoint-that-fails) than the service's other endpoints.",
 	problem.HurtsAsWarning, problem.ServerFault)
 
 // An outlier has at least minExcess more failures than outlierFactor times those that the other endpoints would have had in

@@ -118,7 +118,7 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 		fmt.Printf("  alias kubectl=%s\n", p)
 	}
 	if noSample != nil {
-		fmt.Printf("they lack the image of the sample application in docs/sidecars.md, which is made with Debian's apt: %v\n", noSample)
+		fmt.Printf("they lack the image of the sample application in docs/mesh/sidecars.md, which is made with Debian's apt: %v\n", noSample)
 	}
 	if envoy == "" {
 		fmt.Println("they have no image of Envoy, so gateways and sidecars will not start; see why make tools fails")

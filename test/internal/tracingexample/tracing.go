@@ -1,4 +1,4 @@
-// Package tracingexample is the example of docs/observe.md: a gRPC program that joins Envoy's traces.
+// Package tracingexample is the example of docs/operate/telemetry.md: a gRPC program that joins Envoy's traces.
 // The tests in test/traffic run it.
 package tracingexample
 

@@ -72,7 +72,7 @@ func changedMessages() []difference {
 		{
 			on:      RecordsCalls,
 			what:    "A request gets `x-federator-source-region`, an `x-request-id` if it has none, and with tracing a `traceparent`.",
-			why:     "They connect the [logs and spans](observe.md#access-logs-and-traces) of client and server.",
+			why:     "They connect the [logs and spans](../operate/telemetry.md) of client and server.",
 			changes: `request . header (x-federator-source-region|x-request-id)` + added,
 		},
 		{
@@ -206,7 +206,7 @@ func changedConnections() []difference {
 		{
 			on:   CrossesGateways,
 			what: "If a server closes its connection while the client is more than 16 MiB behind, the client may get a reset.",
-			why:  "The same. Envoy drops what does not fit into its [buffer](../xds/DESIGN.md#open-connections).",
+			why:  "The same. Envoy drops what does not fit into its [buffer](../../xds/DESIGN.md#open-connections).",
 		},
 		{
 			on:   CrossesGateways,

@@ -23,7 +23,7 @@ func pathNames(d difference) string {
 }
 
 func TestTheManualPrintsTheListOfDifferences(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/transparency.md")
+	page, err := os.ReadFile("../../../docs/reference/proxies.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestTheManualPrintsTheListOfDifferences(t *testing.T) {
 		table += fmt.Sprintf("| %s | %s | %s |\n", pathNames(d), d.what, d.why)
 	}
 	if !strings.Contains(string(page), "\n\n"+table+"\n") {
-		t.Errorf("expected docs/transparency.md to have this table:\n%s", table)
+		t.Errorf("expected docs/reference/proxies.md to have this table:\n%s", table)
 	}
 }
 

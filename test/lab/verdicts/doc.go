@@ -7,6 +7,6 @@
 // comparison, plain memberlist runs in the same regions, with its LAN and its WAN
 // defaults.
 //
-// "make verdicts" runs the long form and writes the table in docs/performance.md;
+// "make verdicts" runs the long form and writes the table in docs/reference/measurements.md;
 // [Length] returns its duration. The release check also has a short run, with negative controls.
 package verdicts

@@ -163,7 +163,7 @@ func publish(t *testing.T, results []verdicts.Result) {
 		t.Fatal(err)
 	}
 	table += "\nAll rows: " + origin + ".\n"
-	if err := verdicts.WriteInto(filepath.Join(root, "docs", "performance.md"), "# Measurements\n", table); err != nil {
+	if err := verdicts.WriteInto(filepath.Join(root, "docs", "reference", "measurements.md"), "# Measurements\n", table); err != nil {
 		t.Error(err)
 	}
 }

@@ -51,13 +51,13 @@ func overload(p *page) []string {
 		return fmt.Sprintf("Envoy %s, gRPC %s, DNS %s", figure(p, row+"Envoy"), figure(p, row+"gRPC"), figure(p, row+"DNS, keeping"))
 	}
 	return []string{
-		"[How many requests fail](docs/performance.md#losing-a-region-at-70--load) from 5 s after the largest of five regions is lost at 70 % load?",
+		"[How many requests fail](docs/reference/measurements.md#losing-a-region-at-70--load) from 5 s after the largest of five regions is lost at 70 % load?",
 		clients(medianOfRuns),
 		"failover without a capacity: " + clients(baseline),
 	}
 }
 
-const consulLink = "(docs/performance.md#compared-with-consul)"
+const consulLink = "(docs/reference/measurements.md#compared-with-consul)"
 
 // besideConsul quotes a row of "make bench-consul".
 func besideConsul(p *page, question, row string) []string {
@@ -85,14 +85,14 @@ func lostWrites(p *page) []string {
 func dnsCPU(p *page) []string {
 	const row = "^CPU for an A query, compared with "
 	return []string{
-		"[How much CPU does a DNS answer take?](docs/performance.md#dns)",
+		"[How much CPU does a DNS answer take?](docs/reference/measurements.md#dns)",
 		medianOfRuns(p, row+"CoreDNS"),
 		fmt.Sprintf("CoreDNS from its cache: %s; NSD: %s", baseline(p, row+"CoreDNS"), baseline(p, row+"NSD")),
 	}
 }
 
 func sidecarCost(p *page) string {
-	return fmt.Sprintf("Two [sidecars](docs/performance.md#sidecars) add %s of CPU and %s of latency to an HTTP request, "+
+	return fmt.Sprintf("Two [sidecars](docs/reference/measurements.md#sidecars) add %s of CPU and %s of latency to an HTTP request, "+
 		"and each Envoy has %s of resident memory. The sidecars of a node share all but %s of that. Each also has a helper process.",
 		medianOfRuns(p, "^CPU of two sidecars for one HTTP request$"),
 		medianOfRuns(p, "the latency that they add at the 50th percentile$"),

@@ -1,5 +1,5 @@
 // Command headlines copies the README's figures from the tables that the measurements write into
-// docs/performance.md and test/lab/README.md. It measures nothing. Run it from the module's root:
+// docs/reference/measurements.md and test/lab/README.md. It measures nothing. Run it from the module's root:
 //
 //	go run ./test/performance/headlines
 package main
@@ -13,7 +13,7 @@ import (
 
 const (
 	readmePath      = "README.md"
-	performancePath = "docs/performance.md"
+	performancePath = "docs/reference/measurements.md"
 	labPath         = "test/lab/README.md"
 
 	beginMarker = "<!-- headlines: go run ./test/performance/headlines copies these figures from docs/ -->"

@@ -1,5 +1,5 @@
 // Command report runs every test whose name starts with TestPerformance, one after another, and
-// writes their results into docs/performance.md. "make bench-report" runs it from the module's root.
+// writes their results into docs/reference/measurements.md. "make bench-report" runs it from the module's root.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 
 const (
 	testPrefix = "TestPerformance"
-	pagePath   = "docs/performance.md"
+	pagePath   = "docs/reference/measurements.md"
 	resultsDir = "bin/performance"
 )
 

@@ -1,4 +1,4 @@
-// Package result records measurements for docs/performance.md. It imports only the standard
+// Package result records measurements for docs/reference/measurements.md. It imports only the standard
 // library, so the tests of any package can use it.
 //
 // "make bench-report" runs every test of the module whose name starts with TestPerformance:

@@ -44,14 +44,20 @@ func FirstCells(text string, form *regexp.Regexp) []string {
 
 var quotes = regexp.MustCompile("`([^`]+)`")
 
-// Section returns the text under a heading of a page, such as "## Routes", up to the next heading of that level or a higher one.
-func Section(t testing.TB, path, heading string) string {
+// Page returns the text of a page.
+func Page(t testing.TB, path string) string {
 	t.Helper()
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, found := strings.Cut(string(page), "\n"+heading+"\n")
+	return string(page)
+}
+
+// Section returns the text under a heading of a page, such as "## Routes", up to the next heading of that level or a higher one.
+func Section(t testing.TB, path, heading string) string {
+	t.Helper()
+	_, text, found := strings.Cut(Page(t, path), "\n"+heading+"\n")
 	if !found {
 		t.Fatalf("%s has no heading %q", path, heading)
 	}

@@ -26,7 +26,7 @@ func nextStep(cluster *laptop.Cluster, s setupState) string {
 	case s.sidecars:
 		return "kubectl --context " + cluster.Context + " label namespace NAMESPACE federator.dev/inject=enabled, and restart its pods"
 	case s.ingress:
-		return "apply a Gateway with gatewayClassName: federator (docs/ingress.md)"
+		return "apply a Gateway with gatewayClassName: federator (docs/ingress/set-up.md)"
 	case s.withoutDNS != nil:
 		return install.Command(s.withoutDNS, "dns install", noMoreFlags)
 	}

@@ -67,7 +67,7 @@ func (a *app) withReachableWebhook(ctx context.Context, c *laptop.Cluster, v dep
 	return v, fmt.Errorf("context %s: %w\n"+
 		"the sidecars' webhook would refuse every pod of a labelled namespace, so nothing was applied except the namespace %s\n"+
 		"open that port from the control plane, or pass an open one with --sidecar-webhook-port; "+
-		"if the control plane reaches only nodes, pass --sidecar-webhook-host-network; see docs/providers.md",
+		"if the control plane reaches only nodes, pass --sidecar-webhook-host-network; see docs/install/providers.md",
 		c.Context, unreachable, c.Namespace)
 }
 

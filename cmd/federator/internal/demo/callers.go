@@ -44,7 +44,7 @@ type tally struct {
 	lastErr       error
 }
 
-// startCallers gives each region a client, by the commands of docs/xds.md.
+// startCallers gives each region a client, by the commands of docs/clients/grpc.md.
 func (l *Lab) startCallers(ctx context.Context) error {
 	for _, s := range sites() {
 		var bootstrap []byte

@@ -61,7 +61,7 @@ Run a failover drill, and read its report:
   federator drill report -o html --file report.html
 
 A proxyless gRPC client in each region calls xds:///checkout.shop. The demo prints its
-destination whenever that changes. To connect your own client or Envoy, see docs/xds.md:
+destination whenever that changes. To connect your own client or Envoy, see docs/clients/grpc.md:
   federator xds clients
 `,
 		l.dir, dig(l.replicasIn("us-west")[0]), dig(l.replicasIn("eu-central")[0]), dig(l.replicasIn("asia-east")[0]),

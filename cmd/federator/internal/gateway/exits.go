@@ -70,7 +70,7 @@ func (a *app) listExits(ctx context.Context, name string) (exits []exit, err err
 		return nil, err
 	}
 	if len(objects) == 0 {
-		return nil, errors.New("the federation has no EgressGateway; write one as in docs/access.md, and run: federator apply -f FILE")
+		return nil, errors.New("the federation has no EgressGateway; write one as in docs/mesh/egress-gateways.md, and run: federator apply -f FILE")
 	}
 	for _, o := range objects {
 		g := gateway.Decode(o.GetName(), o.GetSpec())

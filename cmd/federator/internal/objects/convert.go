@@ -122,6 +122,6 @@ func (c commands) printRemarks(result *istio.Result, warnings int) {
 	fmt.Fprintf(w, "Objects read: %d. Objects printed: %d. Warnings: %d.\n", result.Read, len(result.Objects), warnings)
 	if slices.ContainsFunc(result.Objects, func(o istio.Object) bool { return o.Metadata.Labels[istio.IdentityLabel] != "" }) {
 		fmt.Fprintf(w, "A caller with Istio's sidecar has no identity here. Apply the objects with the label %s\n", istio.IdentityLabel)
-		fmt.Fprintln(w, "only after the last caller has moved. Until then their ports are permissive, and open to the cluster; see docs/istio.md.")
+		fmt.Fprintln(w, "only after the last caller has moved. Until then their ports are permissive, and open to the cluster; see docs/migrate/istio.md.")
 	}
 }

@@ -15,7 +15,7 @@ import (
 func checkInjectFlags(cmd *cobra.Command) (err error) {
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && f.Name != "inject" && f.Name != "namespace" {
-			err = fmt.Errorf("--inject only prints a patch, and accepts no --%s; configure the sidecar with annotations (docs/sidecars.md)", f.Name)
+			err = fmt.Errorf("--inject only prints a patch, and accepts no --%s; configure the sidecar with annotations (docs/reference/sidecars.md)", f.Name)
 		}
 	})
 	return err

@@ -1,4 +1,4 @@
-# The Envoys of egress gateways (docs/access.md).
+# The Envoys of egress gateways (docs/mesh/egress-gateways.md).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

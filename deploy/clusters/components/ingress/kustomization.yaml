@@ -1,4 +1,4 @@
-# Runs the Gateways of the class federator (docs/ingress.md).
+# Runs the Gateways of the class federator (docs/ingress/set-up.md).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

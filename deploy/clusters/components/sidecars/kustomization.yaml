@@ -1,5 +1,5 @@
 # Injects sidecars into the pods of namespaces with the label federator.dev/inject=enabled
-# (docs/sidecars.md). In another namespace than federator-system, also change that name in the
+# (docs/mesh/sidecars.md). In another namespace than federator-system, also change that name in the
 # selectors of webhook.yaml.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
