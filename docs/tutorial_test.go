@@ -109,7 +109,7 @@ func (s tutorialStep) exitCode() int {
 }
 
 // readOnly matches the commands that a reader repeats until a change has arrived.
-var readOnly = regexp.MustCompile(`^(dig|federator resolve|federator check|federator top)\b`)
+var readOnly = regexp.MustCompile(`^(dig|federator resolve|federator check|federator top|federator what-if)\b`)
 
 // terminal runs commands as the reader's shell does.
 type terminal struct {

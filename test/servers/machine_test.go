@@ -110,7 +110,8 @@ func (m *machine) write(name, text string) (path string) {
 
 // sample returns the block of the manual that begins so, for the files in dir.
 func (m *machine) sample(beginning, dir string) string {
-	_, rest, _ := strings.Cut(m.read(root+"/docs/mesh/certificate-files.md"), "\n"+beginning)
+	pages := m.read(root+"/docs/mesh/certificate-files.md") + m.read(root+"/docs/mesh/workload-api.md")
+	_, rest, _ := strings.Cut(pages, "\n"+beginning)
 	block, _, found := strings.Cut(rest, "```")
 	if !found {
 		m.Fatalf("the manual has no sample that begins with %q", beginning)
