@@ -792,23 +792,23 @@ endpoints:
       - lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.1.0.21, port_value: 8080}}}
             health_status: HEALTHY
-            metadata: {filter_metadata: {envoy.lb: {slot: ["1"]}}}
+            metadata: {filter_metadata: {envoy.lb: {slot: ["1", any]}}}
             load_balancing_weight: 1
   - cluster_name: checkout.shop.west-1.export:8080
     endpoints:
       - lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.1.0.11, port_value: 8080}}}
             health_status: HEALTHY
-            metadata: {filter_metadata: {envoy.lb: {slot: ["1"]}}}
+            metadata: {filter_metadata: {envoy.lb: {slot: ["1", any]}}}
             load_balancing_weight: 1
           - endpoint: {address: {socket_address: {address: 10.1.0.12, port_value: 8080}}}
             health_status: HEALTHY
-            metadata: {filter_metadata: {envoy.lb: {slot: ["2"]}}}
+            metadata: {filter_metadata: {envoy.lb: {slot: ["2", any]}}}
             load_balancing_weight: 1
   - cluster_name: db.shop.west-1.export:5432
     endpoints:
       - lb_endpoints:
           - endpoint: {address: {socket_address: {address: 10.1.0.31, port_value: 5432}}}
             health_status: HEALTHY
-            metadata: {filter_metadata: {envoy.lb: {slot: ["1"]}}}
+            metadata: {filter_metadata: {envoy.lb: {slot: ["1", any]}}}
             load_balancing_weight: 1
