@@ -1,5 +1,6 @@
 // Command report runs every test whose name starts with TestPerformance, one after another, and
-// writes their results into docs/reference/measurements.md. "make bench-report" runs it from the module's root.
+// writes their results into docs/reference/measurements.md, or into test/performance/README.md if only contributors need them.
+// "make bench-report" runs it from the module's root.
 package main
 
 import (
@@ -19,13 +20,15 @@ import (
 
 const (
 	testPrefix = "TestPerformance"
-	pagePath   = "docs/reference/measurements.md"
 	resultsDir = "bin/performance"
 )
 
+// pagePaths are the pages with tables. All tables of one measurement must be on the same page.
+var pagePaths = []string{"docs/reference/measurements.md", "test/performance/README.md"}
+
 func main() {
 	only := flag.String("only", "", "run only the measurements whose whole name matches this regular expression, such as 'Edit|Idle'")
-	small := flag.Bool("small", false, "run at a small size, and write a copy of the page into "+resultsDir)
+	small := flag.Bool("small", false, "run at a small size, and write copies of the pages into "+resultsDir)
 	against := flag.String("against", "", "also measure this commit, in turns, and fail if a row has become worse")
 	runs := flag.Int("runs", 1, "repeat each measurement this often, and write medians with their ranges")
 	flag.Parse()
@@ -46,13 +49,16 @@ func run(only, against string, runs int, small bool) error {
 	if err != nil {
 		return err
 	}
-	text, err := os.ReadFile(pagePath)
-	if err != nil {
-		return err
-	}
-	page, output := string(text), pagePath
-	if small {
-		output = filepath.Join(resultsDir, filepath.Base(pagePath))
+	var pages []*page
+	for _, path := range pagePaths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if small {
+			path = filepath.Join(resultsDir, filepath.Base(path))
+		}
+		pages = append(pages, &page{output: path, text: string(text)})
 	}
 	origin, err := result.Origin()
 	if err != nil {
@@ -78,16 +84,11 @@ func run(only, against string, runs int, small bool) error {
 	}
 	var failures []error
 	for _, m := range measurements {
-		updated, err := updatePage(measure, m, origin, page)
-		if err == nil {
-			page = updated
-			err = os.WriteFile(output, []byte(page), 0o644)
-		}
-		if err != nil {
+		if err := updatePage(measure, m, origin, pages); err != nil {
 			failures = append(failures, fmt.Errorf("%s keeps its old results: %w; repeat it with make bench-report ONLY=%s", m.name, err, m.name))
 		}
 	}
-	fmt.Printf("wrote %d of %d measurements to %s\n", len(measurements)-len(failures), len(measurements), output)
+	fmt.Printf("wrote %d of %d measurements to %s and %s\n", len(measurements)-len(failures), len(measurements), pages[0].output, pages[1].output)
 	if earlier != nil {
 		failures = append(failures, earlier.report()...)
 	}
@@ -175,18 +176,24 @@ func (t tree) run(m measurement) ([]result.Entry, error) {
 	return entries, err
 }
 
-// updatePage runs a test, and returns the page with its results.
-func updatePage(measure func(measurement) ([]result.Entry, error), m measurement, origin, page string) (string, error) {
+// updatePage runs a test, and writes its results into the page that has its table.
+func updatePage(measure func(measurement) ([]result.Entry, error), m measurement, origin string, pages []*page) error {
 	entries, err := measure(m)
 	if err != nil {
-		return "", err
+		return err
 	}
-	if row := entries[0].Row; row != nil && len(row.Runs) == 0 && hasRange(page, row.What) {
+	p := pageFor(pages, entries[0])
+	if row := entries[0].Row; row != nil && len(row.Runs) == 0 && hasRange(p.text, row.What) {
 		fmt.Printf("one run does not replace the medians of %s; to write them, add RUNS=5\n", m.name)
-		return page, nil
+		return nil
 	}
 	if row := entries[0].Row; row != nil && len(row.Runs) > 1 {
 		origin += fmt.Sprintf(", median of %d runs", len(row.Runs))
 	}
-	return update(page, m.name, origin, entries)
+	updated, err := update(p.text, m.name, origin, entries)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.output, err)
+	}
+	p.text = updated
+	return os.WriteFile(p.output, []byte(p.text), 0o644)
 }

@@ -14,6 +14,25 @@ const (
 	endMarker   = "<!-- end -->"
 )
 
+// page is a page with tables, and the file to which it is written.
+type page struct{ output, text string }
+
+// pageFor returns the page that has the entry's table, or else the first.
+func pageFor(pages []*page, entry result.Entry) *page {
+	var table string
+	if entry.Row != nil {
+		table = entry.Row.Table
+	} else {
+		table = entry.Table.Name
+	}
+	for _, p := range pages {
+		if strings.Contains(p.text, beginMarker+table+" -->") {
+			return p
+		}
+	}
+	return pages[0]
+}
+
 func readEntries(path string) ([]result.Entry, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -60,11 +79,11 @@ func rewrite(page, section string, change func(old string) (string, error)) (str
 	before, rest, _ := strings.Cut(page, marker)
 	old, after, found := strings.Cut(rest, endMarker)
 	if !found || strings.Contains(old, beginMarker) {
-		return "", fmt.Errorf("%s has no place for the table %q; add the lines %s and %s", pagePath, section, marker, endMarker)
+		return "", fmt.Errorf("the page has no place for the table %q; add the lines %s and %s", section, marker, endMarker)
 	}
 	text, err := change(old)
 	if err != nil {
-		return "", fmt.Errorf("%s, table %q: %w", pagePath, section, err)
+		return "", fmt.Errorf("table %q: %w", section, err)
 	}
 	return before + marker + "\n\n" + text + "\n" + endMarker + after, nil
 }

@@ -108,12 +108,32 @@ func TestRowsThatTheCommentDoesNotCountAreAnError(t *testing.T) {
 	}
 }
 
-func TestEveryRowOfThePageHasAMeasurementAndAnOrigin(t *testing.T) {
-	page, err := os.ReadFile("../../../" + pagePath)
-	if err != nil {
-		t.Fatal(err)
+func TestPageForFindsThePageWithTheTable(t *testing.T) {
+	pages := []*page{{text: beginMarker + "routes-old -->"}, {text: beginMarker + "routes -->"}}
+	for name, c := range map[string]struct {
+		entry result.Entry
+		want  *page
+	}{
+		"a row":            {result.Entry{Row: &result.Row{Table: "routes"}}, pages[1]},
+		"a whole table":    {result.Entry{Table: &result.Table{Name: "routes"}}, pages[1]},
+		"an unknown table": {result.Entry{Row: &result.Row{Table: "other"}}, pages[0]},
+	} {
+		if got := pageFor(pages, c.entry); got != c.want {
+			t.Errorf("%s: got the page %q, want %q", name, got.text, c.want.text)
+		}
 	}
-	for _, section := range strings.Split(string(page), beginMarker)[1:] {
+}
+
+func TestEveryRowOfThePagesHasAMeasurementAndAnOrigin(t *testing.T) {
+	var pages string
+	for _, path := range pagePaths {
+		text, err := os.ReadFile("../../../" + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages += string(text)
+	}
+	for _, section := range strings.Split(pages, beginMarker)[1:] {
 		table, _, _ := strings.Cut(section, endMarker)
 		if !strings.HasPrefix(originOf(table, 1), "commit `") {
 			t.Errorf("expected a commit below this table:\n%s", table)
