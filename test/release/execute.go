@@ -103,7 +103,8 @@ func currentCommit() (string, error) {
 		return "", fmt.Errorf("git rev-parse: %w; run the command in a clone", err)
 	}
 	changes, err := exec.Command("git", "status", "--porcelain", "--", ".",
-		":!"+pagePath, ":!README.md", ":!docs/reference/measurements.md", ":!test/lab/README.md", ":!test/conformance/*/report.yaml").Output()
+		":!"+pagePath, ":!README.md", ":!docs/failover.svg", ":!docs/reference/measurements.md", ":!test/performance/README.md",
+		":!test/lab/README.md", ":!test/conformance/*/report.yaml").Output()
 	if err != nil {
 		return "", fmt.Errorf("git status: %w", err)
 	}

@@ -3,101 +3,94 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
 	"github.com/federator/federator/test/performance/result"
 )
 
-// headlines returns the README's figures as Markdown, given the text of the two pages.
-func headlines(performanceText, labText string) (string, error) {
+// The columns of the table that "make bench-consul" writes.
+const (
+	ownColumn    = "federator"
+	consulColumn = "Consul 1.7.3 (from 2020, no cluster peering)"
+	tunedColumn  = "the same Consul, tuned"
+)
+
+// The rows of that table that the text and the chart both have.
+const (
+	recoveryRow    = "^A region goes dark: calls succeed again"
+	failedCallsRow = "^A region goes dark: failed calls"
+)
+
+// headlines returns the README's figures as Markdown, and its chart as SVG, given the text of the two pages.
+func headlines(performanceText, labText string) (text, svg string, err error) {
 	performance := &page{path: performancePath, text: performanceText}
 	lab := &page{path: labPath, text: labText}
 	method := performance.parts(performance.text, `, (\d+ cores) of .*, median of ([5-9]|\d\d+) runs\.`)
-	table := result.Table{
-		Header: []string{"question", "federator", "compared with"},
-		Rows: [][]string{
-			overload(performance),
-			besideConsul(performance, "[How soon do a DNS client's calls succeed again]"+consulLink+" after a region goes dark?",
-				"^A region goes dark: calls succeed again"),
-			besideConsul(performance, "How many of its 20 calls a second fail until then?", "^A region goes dark: failed calls"),
-			besideConsul(performance, "How soon do they succeed after a region's processes are killed?", "^A region is killed: calls succeed again"),
-			besideConsul(performance, "How many calls stay with a healthy region whose control plane has died?", "^Only a region's servers are killed: calls that"),
-			besideConsul(performance, "How many false failovers in ten minutes of 20 % packet loss?", "^Ten minutes of 20 % loss: false failovers"),
-			dnsCPU(performance),
-			lostWrites(lab),
-		},
+	text = fmt.Sprintf("![%s](%s)\n\n- %s\n- %s\n- %s\n- %s\n\nThe first three are rounded medians of %s runs on %s.\n",
+		chartTitle, chartPath, darkRegion(performance), overload(performance), costAtRest(performance), lostWrites(lab), method[1], method[0])
+	svg = chart(performance)
+	return text, svg, errors.Join(performance.err, lab.err)
+}
+
+// figure is a measured value, rounded to two significant digits.
+type figure struct {
+	value float64
+	unit  string
+}
+
+func (f figure) String() string {
+	return strings.TrimSpace(result.Count.Format(f.value) + " " + f.unit)
+}
+
+// leadingFigure reads the value with which a cell begins.
+func leadingFigure(p *page, cell string) figure {
+	parts := p.parts(cell, `^([\d,.]+) ?([^\s(]*)`)
+	value := number(p, parts[0])
+	if value > 0 {
+		scale := math.Pow(10, 1-math.Floor(math.Log10(value)))
+		value = math.Round(value*scale) / scale
 	}
-	text := fmt.Sprintf("%s\n%s\nA figure with parentheses is the median of %s runs on %s, with its range. "+
-		"That Consul is from 2020, and has no cluster peering.\n",
-		table.Markdown(), sidecarCost(performance), method[1], method[0])
-	return text, errors.Join(performance.err, lab.err)
+	return figure{value, parts[1]}
 }
 
-// medianOfRuns returns a result with its range, and refuses that of a single run.
-func medianOfRuns(p *page, row string) string {
-	return p.parts(p.cell(row, "result"), `^(.+ \(.+\))$`)[0]
+// median returns the figure of a cell that has a range, and refuses that of a single run.
+func median(p *page, row, column string) figure {
+	return leadingFigure(p, p.parts(p.cell(row, column), `^(.+ \(.+\))$`)[0])
 }
 
-// baseline returns the value of a row's baseline, without its name.
-func baseline(p *page, row string) string {
-	return p.parts(p.cell(row, "baseline"), `^(.+) \(`)[0]
+const consulLink = "(" + performancePath + "#compared-with-consul)"
+
+func darkRegion(p *page) string {
+	return fmt.Sprintf("After a region goes dark, a DNS client's calls [succeed again in %s]%s. Consul 1.7.3, which is from 2020, needs %s when tuned, "+
+		"and %s with its defaults.",
+		median(p, recoveryRow, ownColumn), consulLink, median(p, recoveryRow, tunedColumn), median(p, recoveryRow, consulColumn))
 }
 
 // overload quotes the DNS clients that keep their answers, which is what most programs do, and the worse result.
-func overload(p *page) []string {
-	clients := func(figure func(*page, string) string) string {
-		const row = "^Failed requests: "
-		return fmt.Sprintf("Envoy %s, gRPC %s, DNS %s", figure(p, row+"Envoy"), figure(p, row+"gRPC"), figure(p, row+"DNS, keeping"))
-	}
-	return []string{
-		"[How many requests fail](docs/reference/measurements.md#losing-a-region-at-70--load) from 5 s after the largest of five regions is lost at 70 % load?",
-		clients(medianOfRuns),
-		"failover without a capacity: " + clients(baseline),
-	}
+func overload(p *page) string {
+	const envoy, dns = "^Failed requests: Envoy", "^Failed requests: DNS, keeping"
+	return fmt.Sprintf("From 5 s after [the loss of a region at 70 %% load](%s#losing-a-region-at-70--load), %s of Envoy's requests fail, "+
+		"and %s of those of DNS clients. Without a declared capacity, %s and %s do.",
+		performancePath, median(p, envoy, "result"), median(p, dns, "result"),
+		leadingFigure(p, p.cell(envoy, "baseline")), leadingFigure(p, p.cell(dns, "baseline")))
 }
 
-const consulLink = "(docs/reference/measurements.md#compared-with-consul)"
-
-// besideConsul quotes a row of "make bench-consul".
-func besideConsul(p *page, question, row string) []string {
-	return []string{
-		question,
-		p.cell(row, "federator"),
-		fmt.Sprintf("Consul 1.7.3: %s with its defaults, %s tuned",
-			p.cell(row, "Consul 1.7.3 (from 2020, no cluster peering)"), p.cell(row, "the same Consul, tuned")),
-	}
+func costAtRest(p *page) string {
+	const cpu, memory = "^At rest: millicores of all nine", "^At rest: mean private memory"
+	return fmt.Sprintf("[At rest]%s with 1,000 services, nine replicas use %s millicores together, and %s each. Consul uses %s and %s.",
+		consulLink, median(p, cpu, ownColumn), median(p, memory, ownColumn), median(p, cpu, consulColumn), median(p, memory, consulColumn))
 }
 
-func lostWrites(p *page) []string {
+func lostWrites(p *page) string {
 	scenarios := p.cells("", "writes acknowledged, lost")
 	var lost float64
 	for _, cell := range scenarios {
 		lost += number(p, p.parts(cell, `^\d+, (\d+)$`)[0])
 	}
-	return []string{
-		"[Does a region lose its acknowledged writes](test/lab/README.md#results) in crashes, partitions or disk damage?",
-		fmt.Sprintf("%s in %d scenarios", result.Count.Format(lost), len(scenarios)),
-		"-",
-	}
-}
-
-func dnsCPU(p *page) []string {
-	const row = "^CPU for an A query, compared with "
-	return []string{
-		"[How much CPU does a DNS answer take?](docs/reference/measurements.md#dns)",
-		medianOfRuns(p, row+"CoreDNS"),
-		fmt.Sprintf("CoreDNS from its cache: %s; NSD: %s", baseline(p, row+"CoreDNS"), baseline(p, row+"NSD")),
-	}
-}
-
-func sidecarCost(p *page) string {
-	return fmt.Sprintf("Two [sidecars](docs/reference/measurements.md#sidecars) add %s of CPU and %s of latency to an HTTP request, "+
-		"and each Envoy has %s of resident memory. The sidecars of a node share all but %s of that. Each also has a helper process.",
-		medianOfRuns(p, "^CPU of two sidecars for one HTTP request$"),
-		medianOfRuns(p, "the latency that they add at the 50th percentile$"),
-		medianOfRuns(p, "^Resident memory of a sidecar's Envoy"),
-		medianOfRuns(p, "^The part of it that other Envoys on the node do not share$"))
+	return fmt.Sprintf("In [%d scenarios](%s#results) of crashes, partitions and damaged disks, %s acknowledged writes were lost.",
+		len(scenarios), labPath, result.Count.Format(lost))
 }
 
 func number(p *page, text string) float64 {

@@ -16,7 +16,8 @@ func Origin() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("git rev-parse: %w; measure in a clone of the repository", err)
 	}
-	changes, err := exec.Command("git", "status", "--porcelain", "--", ":/", ":(top,exclude)*.md", ":(top,exclude)*/report.yaml").Output()
+	changes, err := exec.Command("git", "status", "--porcelain", "--", ":/", ":(top,exclude)*.md", ":(top,exclude)docs/*.svg",
+		":(top,exclude)*/report.yaml").Output()
 	if err != nil {
 		return "", fmt.Errorf("git status: %w", err)
 	}
