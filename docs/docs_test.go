@@ -66,14 +66,21 @@ func TestEveryExampleIsValid(t *testing.T) {
 	}
 }
 
-// pages returns every page: the manual, those at the root, and those beside the code.
-func pages(t *testing.T) []string {
+// manualPages returns the pages in the manual's folders.
+func manualPages(t *testing.T) []string {
 	t.Helper()
 	all, err := filepath.Glob("*/*.md")
 	if err != nil || len(all) == 0 {
 		t.Fatal("no pages", err)
 	}
-	return append(all, "README.md", "../README.md", "../ARCHITECTURE.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md",
+	return slices.DeleteFunc(all, func(path string) bool { return filepath.Dir(path) == "example" })
+}
+
+// pages returns every page: the manual, those at the root, and those beside the code.
+func pages(t *testing.T) []string {
+	t.Helper()
+	return append(manualPages(t), "README.md", "example/softhsm.md",
+		"../README.md", "../ARCHITECTURE.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md",
 		"../xds/DESIGN.md", "../mesh/DESIGN.md", "../ingress/DESIGN.md", "../kube/DESIGN.md",
 		"../federation/DESIGN.md", "../federation/REPLICATION.md", "../federation/TRUST.md", "../identity/DESIGN.md",
 		"../failover/rollout/DESIGN.md", "../convert/istio/README.md", "../deploy/README.md", "../test/README.md",
@@ -110,12 +117,29 @@ func TestEveryLinkLeadsSomewhere(t *testing.T) {
 // A reader must find each page in one step.
 func TestTheContentsListEveryPage(t *testing.T) {
 	contents := page(t, "README.md")
-	for _, path := range pages(t) {
-		folder := filepath.Dir(path)
-		inManual := folder != "." && folder != "example" && !strings.HasPrefix(folder, "..")
-		if inManual && !strings.Contains(contents, "]("+path+")") {
+	for _, path := range manualPages(t) {
+		if !strings.Contains(contents, "]("+path+")") {
 			t.Errorf("README.md does not link to %s", path)
 		}
+	}
+}
+
+// Rules and tables belong in the reference, which has no budget.
+func TestThePagesOfTasksStayShort(t *testing.T) {
+	const pageBudget, totalBudget = 1400, 55_000 // words; a page should have about 1,200
+	total := 0
+	for _, path := range manualPages(t) {
+		if filepath.Dir(path) == "reference" {
+			continue
+		}
+		words := len(strings.Fields(page(t, path)))
+		if words > pageBudget {
+			t.Errorf("%s has %d words, over %d: move its rules into the reference, or split it by task", path, words, pageBudget)
+		}
+		total += words
+	}
+	if total > totalBudget {
+		t.Errorf("the pages outside the reference have %d words, over %d", total, totalBudget)
 	}
 }
 
