@@ -89,7 +89,7 @@ func (w site) programs() []program {
 		return all
 	}
 	classes := w.Path("classes")
-	if out, err := exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-d", classes, script("Caller.java")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "--release", "25", "-d", classes, script("Caller.java")).CombinedOutput(); err != nil {
 		w.Fatalf("javac: %v: %s", err, out)
 	}
 	return append(all,

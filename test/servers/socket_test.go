@@ -154,7 +154,7 @@ func (m *machine) socketClients() map[string]dialer {
 // javaSPIFFE has Maven download java-spiffe, and returns its class path.
 func (m *machine) javaSPIFFE() string {
 	file := filepath.Join(m.TempDir(), "classpath")
-	maven := exec.Command("mvn", "-q", "-B", "-f", "testdata/pom.xml", "dependency:build-classpath", "-Dmdep.outputFile="+file)
+	maven := exec.Command("mvn", "-q", "-B", "-f", "testdata/pom.xml", "validate", "dependency:build-classpath", "-Dmdep.outputFile="+file)
 	if output, err := maven.CombinedOutput(); err != nil {
 		m.Fatalf("%v: %v\n%s", maven, err, output)
 	}

@@ -35,15 +35,15 @@ var grpcLibraries = sync.OnceValues(func() (string, error) {
 		})
 	}
 	install(
-		[]string{"mvn", "-q", "-B", "-f", sources + "pom.xml", "dependency:copy-dependencies", "-DoutputDirectory=" + dir + "/java"},
-		[]string{"javac", "-cp", dir + "/java/*", "-d", dir + "/classes", sources + "Peer.java"},
+		[]string{"mvn", "-q", "-B", "-f", sources + "pom.xml", "validate", "dependency:copy-dependencies", "-DoutputDirectory=" + dir + "/java"},
+		[]string{"javac", "--release", "25", "-cp", dir + "/java/*", "-d", dir + "/classes", sources + "Peer.java"},
 	)
 	install(
 		[]string{"python3", "-m", "pip", "install", "--only-binary", ":all:", "--target", dir + "/python", "-r", sources + "requirements.txt"},
 	)
 	install(
 		[]string{"cp", sources + "package.json", dir},
-		[]string{"npm", "install", "--no-package-lock", "--ignore-scripts", "--prefix", dir},
+		[]string{"npm", "install", "--engine-strict", "--no-package-lock", "--ignore-scripts", "--prefix", dir},
 	)
 	return dir, installing.Wait()
 })

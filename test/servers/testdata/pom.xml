@@ -4,7 +4,26 @@
   <artifactId>java-spiffe-caller</artifactId>
   <version>0</version>
   <dependencies>
-    <dependency><groupId>io.spiffe</groupId><artifactId>java-spiffe-provider</artifactId><version>0.8.11</version></dependency>
-    <dependency><groupId>io.spiffe</groupId><artifactId>grpc-netty-linux</artifactId><version>0.8.11</version></dependency>
+    <dependency><groupId>io.spiffe</groupId><artifactId>java-spiffe-provider</artifactId><version>0.8.17</version></dependency>
+    <dependency><groupId>io.spiffe</groupId><artifactId>grpc-netty-linux</artifactId><version>0.8.17</version></dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <executions>
+          <execution>
+            <goals><goal>enforce</goal></goals>
+            <configuration>
+              <rules>
+                <requireJavaVersion><version>25</version></requireJavaVersion>
+                <requireMavenVersion><version>3.10</version></requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
 </project>
