@@ -12,7 +12,7 @@ import (
 
 // fittedRelease is the Go release whose runtime the patches were checked against. A new release can add a source of chance
 // although every patch still applies, so change this only if make replay SEEDS=10 RUNS=2 then passes.
-const fittedRelease = "go1.26"
+const fittedRelease = "go1.27"
 
 //go:embed _runtime/replay.go
 var addedToRuntime string
@@ -29,6 +29,13 @@ func after(file, old, added string) patch  { return replace(file, old, old+"\n"+
 
 func hashKeys(file string, count int) patch {
 	return patch{"internal/runtime/maps/" + file, "typ.Hasher(", "replayHash(typ, ", count}
+}
+
+// hashPointerKeys patches the functions for keys of one word, which compute the hash themselves.
+func hashPointerKeys(file string, count int) patch {
+	const inlined = "if memHashAESImplemented && UseAeshash {"
+	const pointers = "if typ.Key.Pointers() { k := key; hash = replayHash(typ, abi.NoEscape(unsafe.Pointer(&k)), m.seed) } else "
+	return patch{"internal/runtime/maps/" + file, inlined, pointers + inlined, count}
 }
 
 func patches() []patch {
@@ -56,8 +63,7 @@ func patches() []patch {
 		replace("runtime/select.go", "return uintptr(unsafe.Pointer(c))", "return c.replayNumber"),
 
 		// The order of a map depends neither on the process nor on heap addresses.
-		replace("runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(replayNext(&replay.outside))"),
-		replace("runtime/alg.go", "\tkey[i] = bootstrapRand()", "\tkey[i] = replayNext(&replay.outside)"),
+		{"internal/runtime/maps/runtime_alg.go", "bootstrapRand()", "uint64(i+1) * 0x9e3779b97f4a7c15", 2},
 		replace("runtime/alg.go", "if t.TFlag&abi.TFlagRegularMemory != 0 {\n\t\t// Handle ptr sizes",
 			"if k := t.Kind(); k == abi.Pointer || k == abi.Chan || k == abi.UnsafePointer { return replayHashPointer(p, h) }\n"+
 				"if t.TFlag&abi.TFlagRegularMemory != 0 && !t.Pointers() {\n// Handle ptr sizes"),
@@ -65,11 +71,10 @@ func patches() []patch {
 		after("internal/runtime/maps/runtime.go", "func rand() uint64",
 			"\n//go:linkname replayHash\nfunc replayHash(t *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr"),
 		hashKeys("map.go", 5),
-		hashKeys("runtime.go", 3),
-		hashKeys("runtime_fast32.go", 4),
-		hashKeys("runtime_fast64.go", 4),
-		hashKeys("runtime_faststr.go", 4),
+		hashKeys("runtime.go", 2),
 		hashKeys("table.go", 4),
+		hashPointerKeys("runtime_fast32.go", 3),
+		hashPointerKeys("runtime_fast64.go", 3),
 
 		// Goroutines and timers inherit the wall clock of the goroutine that creates them.
 		after("runtime/runtime2.go", "coroarg *coro // argument during coroutine transfers", "replayClock *int64"),
