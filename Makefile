@@ -102,7 +102,6 @@ kind: ## the tests of test/clusters on three kind clusters; needs Docker and kin
 
 # Coverage of federator's own code guides the mutations. -fuzz would also compile all that
 # it imports anew, to count there. What the targets write need not outlive them.
-# The limit is a number of inputs, because Go 1.26 can report the end of a duration as a failure (go.dev/issue/75804).
 fuzz: ## every fuzz target, with FUZZTIME inputs each (default 100000x)
 	@bin=$$(mktemp -d) && trap 'rm -r "$$bin"' EXIT; [ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	packages=$$(git grep -l '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u); \

@@ -165,7 +165,6 @@ func simulate(t *testing.T, replicas []int, scenario func(*simFederation)) {
 
 // simulateClusters is like simulate, for regions that may have several clusters.
 func simulateClusters(t *testing.T, layouts []simLayout, scenario func(*simFederation)) {
-	protectRaceDetector(t)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // replicas distrust a clock in the year 2000
 		f := &simFederation{t: t, dir: memoryDir(t), began: time.Now(), network: virtualnet.New(simDelay)}
