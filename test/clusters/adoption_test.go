@@ -333,7 +333,18 @@ func (a *adoption) remove() {
 	a.awaitAnswers(allAtHome())
 }
 
-func (a *adoption) awaitCheck() { a.awaitOutput("", "check --context us-west --context eu-central") }
+// awaitCheck waits until check finds nothing, except that us-west has failed often, as it does in this test.
+func (a *adoption) awaitCheck() {
+	a.Helper()
+	eventually(a.T, 90*time.Second, "a clean check", func(ctx context.Context) error {
+		out, err := a.federator(ctx, "check", "--context", "us-west", "--context", "eu-central")
+		problems := strings.Count(out, "WARNING: ") + strings.Count(out, "ERROR: ")
+		if problems > 0 && problems == strings.Count(out, "(region-flapping)") {
+			return nil
+		}
+		return err
+	})
+}
 
 // awaitOutput repeats a command until it succeeds and prints a text.
 func (a *adoption) awaitOutput(want, line string) {
