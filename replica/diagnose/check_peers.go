@@ -82,6 +82,11 @@ func (v *View) checkReach() []feature.Problem {
 			p.Expected = "heartbeats and a replication stream"
 			p.Action = awaitedStreamAction
 		}
+		if v.isReturning(r) {
+			p.Expected = returningExpected
+			p.Found = v.note(r)
+			p.Action = returningAction
+		}
 		out = append(out, p)
 	}
 	return out
@@ -126,6 +131,10 @@ func (v *View) isolatedProblem() feature.Problem {
 		p.Action += removalAdvice(others...)
 	}
 	switch {
+	case slices.ContainsFunc(others, v.isReturning):
+		p.Expected = returningExpected
+		p.Found = "another region " + returningNote
+		p.Action = returningAction
 	case slices.ContainsFunc(v.Regions, v.awaitsStream):
 		p.Action = awaitedStreamAction
 	case len(others) == 1 && others[0].hasNoData():
@@ -142,8 +151,26 @@ const awaitedStreamAction = "heartbeats pass, so the gossip ports are open; if t
 
 // awaitsStream reports whether the replicas of an unreachable region answer heartbeats again, and only its stream is missing.
 func (v *View) awaitsStream(r *RegionView) bool {
-	streamIsFresh := r.Link != nil && v.Now.Sub(r.Link.LastEvent) < freshFor
-	if r.Reach == catalog.Reachable || streamIsFresh {
+	return v.answersAgain(r) && !v.hasFreshStream(r)
+}
+
+const (
+	returningExpected = "steady answers to heartbeats for a few seconds"
+	returningNote     = "is returning: its replicas answer again, and its stream is up to date"
+	returningAction   = "wait a few seconds; if this lasts, check whether the path loses packets"
+)
+
+// isReturning reports whether an unreachable region has its heartbeats and its stream back, and only has to keep answering.
+func (v *View) isReturning(r *RegionView) bool {
+	return !r.Since.IsZero() && v.answersAgain(r) && v.hasFreshStream(r) && r.Link.Synced
+}
+
+func (v *View) hasFreshStream(r *RegionView) bool {
+	return r.Link != nil && v.Now.Sub(r.Link.LastEvent) < freshFor
+}
+
+func (v *View) answersAgain(r *RegionView) bool {
+	if r.Reach == catalog.Reachable {
 		return false
 	}
 	return slices.ContainsFunc(v.Members, func(m MemberView) bool {

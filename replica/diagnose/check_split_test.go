@@ -19,6 +19,13 @@ func cutOff(v *View, reach catalog.Reach, here catalog.Health) {
 	}
 }
 
+// answersAgain makes eu-central unreachable since a minute ago. Its heartbeats and its stream are current.
+func answersAgain(v *View) {
+	r := v.region("eu-central")
+	r.Reach = catalog.ControlPlaneLost
+	r.Since = noon.Add(-time.Minute)
+}
+
 var _ = registerCases(
 	problemCase{
 		name:     "an unreachable region is not repeated for each service",
@@ -96,6 +103,21 @@ var _ = registerCases(
 		},
 		want:     []finding{{Severity: "error", Code: "region-control-plane-lost", Subject: "region eu-central"}},
 		wantText: "the gossip ports are open",
+	},
+	problemCase{
+		name:     "a region is returning",
+		setup:    answersAgain,
+		want:     []finding{{Severity: "error", Code: "region-control-plane-lost", Subject: "region eu-central"}},
+		wantText: "it is returning: its replicas answer again, and its stream is up to date\nwait a few seconds",
+	},
+	problemCase{
+		name: "a region is returning to an isolated one",
+		setup: func(v *View) {
+			answersAgain(v)
+			v.Conditions.Isolated = true
+		},
+		want:     []finding{{Severity: "error", Code: "isolated", Subject: "region us-west"}},
+		wantText: "another region is returning: its replicas answer again, and its stream is up to date\nwait a few seconds",
 	},
 	problemCase{
 		name: "a path drops large packets",

@@ -24,6 +24,9 @@ func (v *View) note(r *RegionView) string {
 	case r.Reach == catalog.Reachable:
 		return r.staleNote(v.Now)
 	}
+	if v.isReturning(r) {
+		return "it " + returningNote
+	}
 	if v.awaitsStream(r) {
 		return "its replicas answer heartbeats, but its stream has not resumed; " + r.endpointsNote(v.Conditions.Topology)
 	}

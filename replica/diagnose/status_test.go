@@ -89,6 +89,7 @@ func TestStatusOfOtherRegion(t *testing.T) {
 			setup: func(_ *View, r *RegionView) {
 				r.Reach = catalog.Out
 				r.lastContact = time.Time{}
+				r.Link.Synced = false
 				r.Since = noon.Add(-time.Minute) // without any contact, the outage counts from here
 			},
 			wantFreshness: "stale",
