@@ -61,6 +61,15 @@ var _ = registerCases(
 		wantText: "federator ca resume",
 	},
 	problemCase{
+		name: "the waits still name the removed region",
+		setup: withRemovedRegion(rotation.Key{Phase: rotation.Active}, func(v *View) {
+			v.region("eu-central").Record = &catalog.Region{Epoch: 1, Removed: true}
+			withWaitingRotation(waitFor(rotation.Root, "", "", rotation.Silent))(v)
+		}),
+		want:     []finding{{Severity: "info", Code: "removed-region-trusted", Subject: "root 000000000000"}},
+		wantText: "it continues by itself",
+	},
+	problemCase{
 		name:     "the root of a removed region has left the bundle",
 		setup:    withRemovedRegion(rotation.Key{Phase: rotation.Old, Unbundled: true}, func(*View) {}),
 		want:     []finding{{Severity: "info", Code: "removed-region-trusted", Subject: "root 000000000000"}},

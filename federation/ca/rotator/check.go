@@ -1,9 +1,11 @@
 package rotator
 
 import (
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/ca/rotation"
 	"github.com/federator/federator/federation/feature"
@@ -39,7 +41,13 @@ type Snapshot struct {
 
 // Examine implements [feature.Snapshot].
 func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	a := advisor{s, facts.Region}
+	a := advisor{Snapshot: s, region: facts.Region}
+	for _, w := range s.CA.GetProgress().GetWaits() {
+		isMember := slices.ContainsFunc(facts.Regions, func(r *catalog.Region) bool { return r.Name == w.GetRegion() })
+		if isMember || rotation.Why(w.GetWhy()) != rotation.Silent {
+			a.waits = append(a.waits, w)
+		}
+	}
 	problems := append(a.checkRotations(), a.checkRemovedRegions(facts.Now)...)
 	return []feature.Examination{{Name: "key rotation", Area: feature.Certificates, Problems: problems}}
 }
@@ -48,6 +56,8 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 type advisor struct {
 	*Snapshot
 	region string
+	// waits leaves out the silence of removed regions, which the authority region lists until its next decision.
+	waits []*pb.RotationWait
 }
 
 func (a advisor) checkRotations() (out []feature.Problem) {
@@ -65,7 +75,7 @@ func (a advisor) checkRotations() (out []feature.Problem) {
 			Found:    "paused",
 			Action:   a.inAuthority("federator ca resume")})
 	}
-	for _, w := range a.CA.GetProgress().GetWaits() {
+	for _, w := range a.waits {
 		if p, ok := a.stalled(w); ok {
 			out = append(out, p)
 		}

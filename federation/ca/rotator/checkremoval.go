@@ -44,7 +44,7 @@ func (a advisor) checkRemovedRegions(now time.Time) (out []feature.Problem) {
 // addObstacle adds what the next root waits for: something that needs an operator, or else the last of the workloads.
 func (a advisor) addObstacle(p *feature.Problem) {
 	var last *pb.RotationWait
-	for _, w := range a.CA.GetProgress().GetWaits() {
+	for _, w := range a.waits {
 		remedy, needsOperator := a.stalled(w)
 		switch why := rotation.Why(w.GetWhy()); {
 		case rotation.Level(w.GetLevel()) != rotation.Root, why == rotation.Behind:

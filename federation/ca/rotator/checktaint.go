@@ -33,7 +33,7 @@ func (a advisor) replaceTaintedCertificates() string {
 		"restart the workloads (kubectl -n NAMESPACE rollout restart deployment), " +
 		"or repeat federator svid issue NAMESPACE/ACCOUNT. " +
 		staysListed
-	for _, w := range a.CA.GetProgress().GetWaits() {
+	for _, w := range a.waits {
 		// Suggest the shortcut only while the taint waits. Afterwards, the command would start another rotation.
 		if rotation.Level(w.GetLevel()) == rotation.Root && a.trustsStolenCA(w) {
 			return action + ". To finish the taint sooner, renew the certificates of all workloads, and then run " +
