@@ -270,8 +270,11 @@ func localityLabel(l drill.Load, scope catalog.Scope, verb string) string {
 	return l.Place
 }
 
-// percent formats parts per million as a percentage.
+// percent formats parts per million as a percentage with one decimal. A share that would round to 0 gets more.
 func percent(ppm uint32) string {
+	if ppm < 500 {
+		return fmt.Sprintf("%g %%", float64(ppm)/10_000)
+	}
 	return fmt.Sprintf("%g %%", math.Round(float64(ppm)/1000)/10)
 }
 
