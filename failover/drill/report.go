@@ -155,6 +155,9 @@ func MakeReport(s Story) Report {
 	case r.Verdict == Passed:
 		r.Why = slices.Concat(r.Why, r.describeDeparture(), r.caveats())
 	}
+	if r.Verdict == Unproven && r.Outcome == catalog.OutcomeStopped && !r.Begun.IsZero() {
+		r.Why = slices.Insert(r.Why, 0, "an operator stopped the drill")
+	}
 	return r
 }
 

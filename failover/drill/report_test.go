@@ -241,7 +241,7 @@ func TestReportVerdict(t *testing.T) {
 				s.Drill.Outcome, s.Drill.Ended = catalog.OutcomeStopped, s.Drill.Begun.Add(12*time.Second)
 			},
 			want: Unproven,
-			why:  "asia-east: the drill ended before the objective could be measured",
+			why:  "an operator stopped the drill; asia-east: the drill ended before the objective could be measured",
 		},
 		{
 			name: "a stop after the objective",
