@@ -64,3 +64,13 @@ func TestAPolicyDoesNotOpenWhenItsLastEntryIsCommentedOut(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyWarnsOfItsUnusedName(t *testing.T) {
+	for name, want := range map[string]int{"p7": 1, "s7": 0} {
+		l := load(header("ResolutionPolicy", "namespace: bulk, name: "+name) + "spec: {service: s7}")
+		const warning = "resolutionpolicy/bulk/s7: the policy is named after spec.service"
+		if len(l.Errors) > 0 || strings.Count(fmt.Sprint(l.Warnings), warning) != want {
+			t.Errorf("%s: expected %d warnings, found %v and the errors %v", name, want, l.Warnings, l.Errors)
+		}
+	}
+}

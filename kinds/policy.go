@@ -87,8 +87,11 @@ func readPolicy(d *Document) catalog.Policy {
 	if !d.OK() {
 		return p
 	}
-	if namespace, _, ok := strings.Cut(d.Name, "/"); ok && s.Service != "" {
+	if namespace, name, ok := strings.Cut(d.Name, "/"); ok && s.Service != "" {
 		d.Name = namespace + "/" + s.Service
+		if name != s.Service {
+			d.warnAt(Locate(d.Spec, []string{"service"}), "the policy is named after spec.service, so metadata.name "+name+" is not used")
+		}
 	} else if s.Service != "" {
 		d.Fail(Locate(d.Spec, []string{"service"}), "spec.service: a policy for one service requires metadata.namespace")
 	}
