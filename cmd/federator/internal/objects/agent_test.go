@@ -3,7 +3,6 @@ package objects
 import (
 	"bytes"
 	"context"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -36,6 +35,8 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 // agent is the server against which the tests run commands: replica a, alone in region us-west and cluster west-1, with a real
 // Raft log. It serves only the Objects API, and allows every caller.
 type agent struct {
+	stderr bytes.Buffer // of the last command line
+
 	t      *testing.T
 	kinds  kinds.Registry
 	socket string
@@ -140,8 +141,9 @@ func (a *agent) audit() (entries []string) {
 // run executes a command line and returns its standard output.
 func (a *agent) run(stdin, line string) (string, error) {
 	var out bytes.Buffer
+	a.stderr.Reset()
 	env := func(name string) string { return map[string]string{"FEDERATOR_SOCKET": a.socket}[name] }
-	app := cli.New(env, cli.Stdio{In: strings.NewReader(stdin), Out: &out, Err: io.Discard})
+	app := cli.New(env, cli.Stdio{In: strings.NewReader(stdin), Out: &out, Err: &a.stderr})
 	app.Timeout = time.Minute
 	root := &cobra.Command{Use: "federator", SilenceUsage: true, SilenceErrors: true}
 	root.PersistentFlags().StringVarP(&app.Format, "output", "o", "text", "")

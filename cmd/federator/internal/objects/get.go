@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/kinds"
 )
@@ -55,6 +56,10 @@ DNS names, policy and clusters of one service.
 				found, err = c.fetch(ctx, agent, wanted, s.namespace, consistent, fromClusters || c.Format == output.Text)
 				return err
 			}); err != nil {
+				return err
+			}
+			if len(found) == 0 && c.Format == output.Text && len(wanted) == 1 && wanted[0].Kind.Name == rollout.KindRollout {
+				_, err := fmt.Fprintln(c.Err, `No Rollout objects found. To see those of "federator rollout start" too, run: federator rollout list`)
 				return err
 			}
 			namedOne := len(wanted) == 1 && wanted[0].Name != ""

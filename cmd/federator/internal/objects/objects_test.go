@@ -322,3 +322,13 @@ func TestApplyNamesThePoliciesThatADefaultOverrules(t *testing.T) {
 		newAgent(t, builtin.Kinds()).succeeds(inOneFile, "apply --dry-run -f -", noEffect)
 	}
 }
+
+func TestGetRolloutsPointsToRolloutList(t *testing.T) {
+	a := newAgent(t, builtin.Kinds())
+	for line, want := range map[string]bool{"get rollouts": true, "get policies": false, "get rollouts -o json": false} {
+		a.succeeds(noStdin, line)
+		if strings.Contains(a.stderr.String(), "federator rollout list") != want {
+			t.Errorf("%s: expected the hint: %t, found %q", line, want, a.stderr.String())
+		}
+	}
+}
