@@ -67,18 +67,7 @@ type Tracker struct {
 	since      time.Time              // when the loss was noticed
 	duplicate  bool                   // another machine answers as this replica at the recorded address
 	found      map[string]trialResult // the latest test of this replica's addresses, by the replica that made it
-	untried    map[string]untried     // by the name of the other replica
 }
-
-// untried records that another replica of the region answers this replica's announcements without a test result. Either it is
-// about to test the address, or its release is too old to test addresses.
-type untried struct {
-	address                 string // the announced address
-	firstAnswer, lastAnswer time.Time
-}
-
-// untriedFor is well above the time that a replica of this release takes to test an address.
-const untriedFor = 3 * trialTimeout
 
 // trialResult is another replica's result of testing this replica's addresses.
 type trialResult struct {
@@ -142,34 +131,15 @@ func (w *Tracker) lostAddress(m interfaces.Machine) (netip.Addr, bool) {
 
 // Note stores the result of another replica's test. found is nil if that replica answered without a result.
 func (w *Tracker) Note(sibling string, found *pb.AddressTrial, now time.Time) {
+	if found == nil {
+		return
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.found == nil {
-		w.found, w.untried = map[string]trialResult{}, map[string]untried{}
+		w.found = map[string]trialResult{}
 	}
-	if found != nil {
-		w.found[sibling] = trialResult{found, now}
-		delete(w.untried, sibling)
-		return
-	}
-	entry := w.untried[sibling]
-	if entry.address != w.At.PeerAddress {
-		entry = untried{address: w.At.PeerAddress, firstAnswer: now}
-	}
-	entry.lastAnswer = now
-	w.untried[sibling] = entry
-}
-
-// olderReplicas returns the other replicas in the region whose release does not try addresses.
-func (w *Tracker) olderReplicas(now time.Time) (names []string) {
-	for sibling, entry := range w.untried {
-		overdue := entry.lastAnswer.Sub(entry.firstAnswer) > untriedFor
-		if entry.address == w.At.PeerAddress && overdue && now.Sub(entry.lastAnswer) < trialValid {
-			names = append(names, sibling)
-		}
-	}
-	slices.Sort(names)
-	return names
+	w.found[sibling] = trialResult{found, now}
 }
 
 // Findings returns the recent test results for the replica's current addresses, by the name of the testing replica.
@@ -213,7 +183,7 @@ func (w *Tracker) WithoutUDP(now time.Time) string {
 
 // Displaced says what the replica is waiting for after its machine has lost the recorded address, as a phrase that follows
 // "waiting for". It returns "" if no address is lost.
-func (w *Tracker) Displaced(now time.Time) string {
+func (w *Tracker) Displaced() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -224,9 +194,5 @@ func (w *Tracker) Displaced(now time.Time) string {
 	case slices.ContainsFunc(addressesOf(&w.At), func(a *string) bool { return strings.HasPrefix(*a, net.JoinHostPort(w.gone, "")) }):
 		return fmt.Sprintf("its address: %s was this machine's and no longer is, and its interface has no other; if the replica has moved, start it with --peer-address, --gossip-address and --dns-address", w.gone)
 	}
-	text := fmt.Sprintf("another replica to reach it at %s: its region looks for it at %s, which is no longer this machine's", w.At.PeerAddress, w.gone)
-	if names := w.olderReplicas(now); len(names) > 0 {
-		text += fmt.Sprintf("; the release of %s is older and does not try the new address: upgrade it, or start this replica with --peer-address %s --gossip-address %s", strings.Join(names, ", "), w.At.PeerAddress, w.At.GossipAddress)
-	}
-	return text
+	return fmt.Sprintf("another replica to reach it at %s: its region looks for it at %s, which is no longer this machine's", w.At.PeerAddress, w.gone)
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"strings"
 	"testing"
 	"time"
 
@@ -142,39 +141,6 @@ func TestTrialsRetryOnlyFailedAddresses(t *testing.T) {
 	trials.due(now.Add(trialValid + time.Second)) // also drops expired entries
 	if len(trials.all) != 0 {
 		t.Error("expected that a replica is forgotten after its announcements stop")
-	}
-}
-
-// A replica whose address has changed announces the new one, and the other replicas test it. A test takes up to 3 s (trialTimeout).
-// If a replica keeps answering without a result for more than 9 s (untriedFor), its release is too old to run the test, and
-// Displaced advises an upgrade. Here the machine moves from 10.0.0.3 to 10.0.0.33, and b is the other replica.
-func TestDisplacedAdviceWithOlderReplicas(t *testing.T) {
-	now := time.Unix(1000, 0)
-	w := Tracker{}
-	record := catalog.Replica{PeerAddress: "10.0.0.3:7443", GossipAddress: "10.0.0.3:7946"}
-	formerAddresses := addressHistories{"10.0.0.3": {}}
-	w.move(record, formerAddresses, machineWith("10.0.0.33/24"), now)
-	const advice = "the release of b is older and does not try the new address: " +
-		"upgrade it, or start this replica with --peer-address 10.0.0.33:7443 --gossip-address 10.0.0.33:7946"
-	advisesUpgradeAfter := func(result *pb.AddressTrial) bool {
-		w.Note("b", result, now)
-		return strings.Contains(w.Displaced(now), advice)
-	}
-	var noResult *pb.AddressTrial
-	if advisesUpgradeAfter(noResult) {
-		t.Error("an upgrade is advised at once, although b may be about to test the address")
-	}
-	now = now.Add(trialTimeout)
-	if advisesUpgradeAfter(noResult) {
-		t.Error("an upgrade is advised after the time of a single test")
-	}
-	now = now.Add(untriedFor)
-	if !advisesUpgradeAfter(noResult) {
-		t.Errorf("expected %q, found %q", advice, w.Displaced(now))
-	}
-	result := &pb.AddressTrial{PeerAddress: "10.0.0.33:7443", GossipAddress: "10.0.0.33:7946", PeerError: "refused"}
-	if advisesUpgradeAfter(result) {
-		t.Error("an upgrade is still advised after b has tested the address")
 	}
 }
 

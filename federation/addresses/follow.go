@@ -122,7 +122,7 @@ func (f *follower) step(ctx context.Context, now time.Time) (restart bool) {
 }
 
 func (f *follower) logDisplacement(now time.Time) {
-	displaced := f.Displaced(now)
+	displaced := f.Displaced()
 	if displaced != f.logged && displaced != "" {
 		f.Log.Warn("this replica is not at the address that its region has on record", "waiting", displaced)
 	}

@@ -45,7 +45,7 @@ type trial struct {
 // Hear records the addresses that a replica announces. It returns the test result for them, or nil if there is none yet.
 func (t *Trials) Hear(replica, peer, gossip string, now time.Time) *pb.AddressTrial {
 	if ValidateHostPort("peer address", peer) != nil || ValidateHostPort("gossip address", gossip) != nil {
-		return nil // older releases announce no addresses
+		return nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

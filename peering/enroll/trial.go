@@ -33,7 +33,7 @@ const (
 	trialTimeout = 3 * time.Second
 	trialEvery   = 300 * time.Millisecond // how long each UDP packet waits for its echo
 	// seesUDP is sent after the nonce over TCP. It announces that the joiner itself detects
-	// whether UDP arrives, and can tell which direction is blocked.
+	// whether UDP arrives, and can tell which direction is blocked. Release 0.7.0 reads it.
 	seesUDP = 1
 )
 
@@ -106,9 +106,8 @@ func testAddresses(ctx context.Context, r catalog.Replica, nonce []byte) (warnin
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
 	var tcpErr, udpErr error
-	var joinerReportsUDP bool
 	var both sync.WaitGroup
-	both.Go(func() { joinerReportsUDP, tcpErr = tryTCP(ctx, r.PeerAddress, nonce) })
+	both.Go(func() { tcpErr = tryTCP(ctx, r.PeerAddress, nonce) })
 	both.Go(func() { udpErr = tryUDP(ctx, r.GossipAddress, nonce) })
 	both.Wait()
 	const advice = "allow the port in the firewalls, or start the agent with an address at which other replicas can reach this machine"
@@ -116,30 +115,27 @@ func testAddresses(ctx context.Context, r catalog.Replica, nonce []byte) (warnin
 		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over TCP at %s (%v): %s (--peer-address)",
 			r.PeerAddress, tcpErr, advice))
 	}
-	if udpErr != nil && !joinerReportsUDP { // otherwise the joiner gives its own, more precise warning
+	if udpErr != nil && tcpErr != nil { // otherwise the joiner gives its own, more precise warning
 		warnings = append(warnings, fmt.Sprintf("the replica that admitted this one cannot reach it over UDP at %s (%v): %s (--gossip-address)",
 			r.GossipAddress, udpErr, advice))
 	}
 	return warnings
 }
 
-// tryTCP connects to a joiner, and reports whether the joiner itself detects the arrival of
-// UDP.
-func tryTCP(ctx context.Context, address string, nonce []byte) (joinerReportsUDP bool, err error) {
+// tryTCP connects to a joiner, and expects its nonce.
+func tryTCP(ctx context.Context, address string, nonce []byte) error {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer c.Close()
 	deadline, _ := ctx.Deadline()
 	_ = c.SetDeadline(deadline)
 	got := make([]byte, len(nonce))
 	if _, err := io.ReadFull(c, got); err != nil || !bytes.Equal(got, nonce) {
-		return false, errors.New("a different server answers at that address")
+		return errors.New("a different server answers at that address")
 	}
-	more := make([]byte, 1)
-	n, _ := io.ReadFull(c, more) // older releases send only the nonce
-	return n == 1 && more[0] == seesUDP, nil
+	return nil
 }
 
 func tryUDP(ctx context.Context, address string, nonce []byte) error {

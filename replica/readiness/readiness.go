@@ -100,7 +100,7 @@ func (r *Readiness) WaitingFor() []string {
 	if r.Restarting != nil && r.Restarting.Load() {
 		list = append(list, "its restart, because an operator is recovering its region")
 	}
-	if displaced := r.Where.Displaced(time.Now()); displaced != "" { // the machine has lost the replica's address
+	if displaced := r.Where.Displaced(); displaced != "" { // the machine has lost the replica's address
 		list = append(list, displaced)
 	} else if leftBehind && hung != nil {
 		list = append(list, "its disk, because its region continues without it: "+hung.Error())
