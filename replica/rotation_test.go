@@ -266,25 +266,21 @@ func TestCompromisedVoterTaintsCAAndRoot(t *testing.T) {
 	}
 }
 
-// Check must name the pods that a new root would break: those whose older build sends no pins of roots, and those that pin
-// only a root that has been replaced.
+// Check must name the pods that a new root would break: those that pin only a root that has been replaced.
 func TestPodsThatCannotFollowTheRootAreNamed(t *testing.T) {
 	suite.Long.Require(t)
 	t.Parallel()
 	west, _ := initAt(t, time.Now())
 	firstRoot := west.root()
-	pods := (&apiServer{}).attachTo(west) // a fake API server, which accepts validPodToken for shop/web
-	fetch := newSVIDRequest(t, validPodToken, identity.ID{})
-	must.Get(pods.IssueSVID(t.Context(), fetch)) // without pins, as older builds ask
-	west = west.restarted(t)                     // the replica must remember the pod across a restart
-	west.rotate(t, "root")
-	west.awaitProblemText(t, "root: workloads with an older federator (shop/web) in west")
 
 	// Declaring a region's CA stolen (a taint) also taints and replaces the root, so a pin of firstRoot becomes outdated.
 	west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "west", WithoutWorkloads: true})
 	awaitRotationsDone(t, west)
+	pods := (&apiServer{}).attachTo(west) // a fake API server, which accepts validPodToken for shop/web
+	fetch := newSVIDRequest(t, validPodToken, identity.ID{})
 	fetch.Pins = []identity.KeyID{firstRoot}
-	must.Get((&apiServer{}).attachTo(west).IssueSVID(t.Context(), fetch))
+	must.Get(pods.IssueSVID(t.Context(), fetch))
+	west = west.restarted(t) // the replica must remember the pod across a restart
 	west.awaitProblemText(t, "workloads with an old pin (shop/web) in west")
 }
 

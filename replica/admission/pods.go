@@ -78,14 +78,10 @@ func (a *Admission) IssueSVID(ctx context.Context, attempt enroll.SVIDAttempt) (
 }
 
 // noteFetched records an issued certificate, so that a key rotation knows which pods it must wait for. pins are the root keys
-// that the pod's client has pinned. Older clients send none.
+// that the pod's client has pinned.
 func (a *Admission) noteFetched(name string, chain [][]byte, pins []identity.KeyID) {
-	if len(pins) == 0 {
-		a.Certs.RecordIssued(rotation.OldWorkloads, name, chain)
-		return
-	}
 	a.Certs.RecordIssued(rotation.Workloads, name, chain)
-	if a.Certs.Plan().IsOldPin(pins) {
+	if len(pins) > 0 && a.Certs.Plan().IsOldPin(pins) {
 		a.Certs.RecordIssued(rotation.OldPins, name, chain)
 	}
 }

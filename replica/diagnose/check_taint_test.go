@@ -130,7 +130,6 @@ func TestAdviceNamesAuthorityRegion(t *testing.T) {
 		"a pause":          func(v *View) { v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Paused: true} },
 		"a silent replica": withWaitingRotation(waitFor(rotation.JWT, "us-west", "replica b", rotation.Silent)),
 		"the gossip key":   withWaitingRotation(waitFor(rotation.Gossip, ofFederation, wholeRegion, rotation.Silent)),
-		"an older client":  withWaitingRotation(waitFor(rotation.Root, ofFederation, "workloads", rotation.OldClient)),
 		"an upstream CA":   withWaitingRotation(waitFor(rotation.Root, ofFederation, wholeRegion, rotation.Unsigned)),
 		"a taint":          withWaitingRotation(waitFor(rotation.Root, ofFederation, "replica b", rotation.Silent), rotation.Tainted),
 	} {

@@ -21,7 +21,7 @@ type Rotations interface {
 	// HandOutSVID and HandOutOperator record a certificate before it is returned, so that rotations wait for its holder.
 	// follows is true if the operator's client fetches newer trust lists by itself.
 	HandOutSVID(name string, chain [][]byte)
-	HandOutOperator(name string, chain [][]byte, follows bool)
+	HandOutOperator(name string, chain [][]byte)
 	// Bundle returns the roots that workloads trust. Call it after HandOutSVID to get the bundle that belongs to a certificate.
 	Bundle() [][]byte
 }

@@ -168,11 +168,11 @@ type fixedKeys struct {
 	trust *identity.Verifier
 }
 
-func (fixedKeys) Status() *pb.CAStatusResponse           { return &pb.CAStatusResponse{} }
-func (fixedKeys) CouldOpen(catalog.Replica) bool         { return false }
-func (fixedKeys) HandOutSVID(string, [][]byte)           {}
-func (fixedKeys) HandOutOperator(string, [][]byte, bool) {}
-func (k fixedKeys) Bundle() [][]byte                     { return identity.DER(k.trust.Roots()) }
+func (fixedKeys) Status() *pb.CAStatusResponse     { return &pb.CAStatusResponse{} }
+func (fixedKeys) CouldOpen(catalog.Replica) bool   { return false }
+func (fixedKeys) HandOutSVID(string, [][]byte)     {}
+func (fixedKeys) HandOutOperator(string, [][]byte) {}
+func (k fixedKeys) Bundle() [][]byte               { return identity.DER(k.trust.Roots()) }
 
 func (fixedKeys) Change(context.Context, *pb.ChangeCARequest, string, string) (*pb.ChangeCAResponse, error) {
 	return nil, apierror.Unmet("NO_ROTATION", "the test has no key rotation")

@@ -58,8 +58,8 @@ func (s *Service) CreateOperator(ctx context.Context, r *pb.CreateOperatorReques
 	if err != nil {
 		return nil, apierror.Refused(err)
 	}
-	// Rotations track the issued certificates. Follows is true if the client fetches new trust lists by itself.
-	s.Rotations.HandOutOperator(r.GetName(), chain, r.GetFollows())
+	// Rotations track the issued certificates.
+	s.Rotations.HandOutOperator(r.GetName(), chain)
 	// The certificate is returned only after the role is granted.
 	if _, err := s.Write(ctx, roleKey, catalog.Operator{Role: catalog.Role(r.GetRole()), Grant: grant}); err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ type Trust interface {
 // Rotations records each certificate before it is returned, so that rotations wait for its holder.
 type Rotations interface {
 	HandOutSVID(name string, chain [][]byte)
-	HandOutOperator(name string, chain [][]byte, follows bool) // follows: the client fetches new trust lists by itself
+	HandOutOperator(name string, chain [][]byte)
 	Bundle() [][]byte
 }
 

@@ -80,7 +80,7 @@ func (w World) RetirementAdvice(from, to string) []string {
 	var operators []string
 	if report := w.Report(from); report != nil {
 		for _, h := range report.Holders {
-			if h.Kind == Operators || h.Kind == OldOperators {
+			if h.Kind == Operators {
 				operators = append(operators, h.Names...)
 			}
 		}

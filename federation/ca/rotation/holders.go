@@ -19,9 +19,6 @@ const (
 	Replicas  Kind = "replicas"
 	// Kubelets stands for the time that kubelets and their pods take to read a new bundle.
 	Kubelets Kind = "kubelets"
-	// OldWorkloads cannot follow a change of the root, and OldOperators never update their trust list.
-	OldWorkloads Kind = "workloads with an older federator"
-	OldOperators Kind = "operators with an older federator"
 	// OldPins are workloads that were started with the pin of a tainted root.
 	OldPins Kind = "workloads with an old pin"
 	// Partners have fetched the bundle from the bundle endpoint. They are anonymous.
@@ -94,15 +91,12 @@ func (h Holder) same(o Holder) bool {
 
 // KeepsList reports whether clients of this kind keep using the trust list that they were given; see [Holder.Sequence].
 func (k Kind) KeepsList() bool {
-	return k == Workloads || k == OldWorkloads || k == OldOperators || k == Kubelets
+	return k == Workloads || k == Kubelets
 }
 
 // refuses reports whether the holders would reject certificates signed with a key.
 func (h Holder) refuses(level Level, k *Key) bool {
-	switch {
-	case h.Kind == OldWorkloads && level == Root:
-		return true
-	case h.Kind != OldOperators && level == Intermediate: // all other kinds verify only the root
+	if level == Intermediate { // holders verify only the root
 		return false
 	}
 	return h.Kind.KeepsList() && h.Sequence < k.Listed // their trust list is older than the one that published k

@@ -49,13 +49,10 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 			change: func(_ *World, m *Member) { m.Report.Acks[1].Sequence = 0 },
 			root:   Behind, ca: Behind,
 		},
-		// Old clients run an older federator: OldWorkloads cannot follow a new root, and OldOperators never update their list.
 		"a workload with an older bundle":   {change: holding(Workloads, 0), root: Files},
 		"skipped workloads":                 {change: holding(Workloads, 0), order: Order{WithoutWorkloads: true}},
 		"a workload with the new bundle":    {change: holding(Workloads, 1)},
-		"a workload that cannot follow":     {change: holding(OldWorkloads, 1), root: OldClient},
 		"kubelets":                          {change: holding(Kubelets, 0), root: Files},
-		"an operator that keeps its list":   {change: holding(OldOperators, 0), root: OldClient, ca: OldClient},
 		"an operator that fetches the list": {change: holding(Operators, 0)},
 		"a pause": {
 			change: func(w *World, _ *Member) { w.Plan.Policy.Paused = true },

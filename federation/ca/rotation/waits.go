@@ -9,13 +9,12 @@ import (
 type Why string
 
 const (
-	Silent    Why = "silent"     // a region or replica does not answer
-	Behind    Why = "behind"     // a replica answers, but has not acknowledged yet
-	Files     Why = "files"      // issued certificates, bundles or tokens have not expired yet
-	OldClient Why = "old-client" // like Files, for clients too old to follow the rotation
-	Paused    Why = "paused"
-	Window    Why = "window"  // scheduled rotations are blocked at this time
-	Crowded   Why = "crowded" // the trust list has no room for another key
+	Silent  Why = "silent" // a region or replica does not answer
+	Behind  Why = "behind" // a replica answers, but has not acknowledged yet
+	Files   Why = "files"  // issued certificates, bundles or tokens have not expired yet
+	Paused  Why = "paused"
+	Window  Why = "window"  // scheduled rotations are blocked at this time
+	Crowded Why = "crowded" // the trust list has no room for another key
 	// Clock means that the clock of the authority region's leader is in doubt.
 	Clock Why = "clock"
 	// Caches means that clients may still have cached an older bundle.
@@ -78,10 +77,7 @@ func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 			waits = append(waits, Wait{Region: m.Name, Why: Behind})
 		}
 		if !history.WithoutWorkloads {
-			waits = append(waits, m.holding(func(h Holder) bool {
-				skipped := h.Kind == OldOperators && history.hasTaintedKey() // replacing a stolen key does not wait for outdated operators
-				return h.refuses(history.Level, k) && !skipped
-			})...)
+			waits = append(waits, m.holding(func(h Holder) bool { return h.refuses(history.Level, k) })...)
 		}
 	}
 	return waits
@@ -156,11 +152,7 @@ func (m *Member) holding(match func(Holder) bool) (waits []Wait) {
 		}
 	}
 	for _, h := range found {
-		why := Files
-		if h.Kind == OldWorkloads || h.Kind == OldOperators {
-			why = OldClient
-		}
-		waits = append(waits, Wait{Region: m.Name, Who: h.String(), Why: why, Until: h.Until})
+		waits = append(waits, Wait{Region: m.Name, Who: h.String(), Why: Files, Until: h.Until})
 	}
 	return waits
 }

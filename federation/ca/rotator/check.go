@@ -153,9 +153,6 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 		if a.awaitsOwnKey(w) {
 			p.Action = ownKeyAdvice(w)
 		}
-	case rotation.OldClient:
-		p.Action = seeRotation + "upgrade federator in these clients. To continue although they will fail, run " +
-			a.inAuthority(rotateCommand(w)+" --without-workloads")
 	case rotation.Clock:
 		p.Subject = "region " + a.CA.GetAuthorityRegion()
 		p.Expected = "clocks that agree"

@@ -88,7 +88,7 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 		p.Action = ownKeyAdvice(w)
 	case why == rotation.Silent: // a region or a replica does not answer
 		p.Action = seeRotation + "start it, or check the network. " + skip
-	case why == rotation.Files, why == rotation.OldClient, why == rotation.Caches: // workloads may still have an older bundle
+	case why == rotation.Files, why == rotation.Caches: // workloads may still have an older bundle
 		p.Severity = feature.Warning
 		p.Subject = "the root"
 		p.Action = seeRotation + "wait until they have the new root. " + staysListed +

@@ -22,13 +22,9 @@ func (r *Rotator) HandOutSVID(name string, chain [][]byte) {
 // Bundle returns what workloads trust.
 func (r *Rotator) Bundle() [][]byte { return identity.DER(r.Certs.Verifier.Bundle()) }
 
-// HandOutOperator records the certificate of an operator. follows is true if its client fetches new trust lists by itself.
-func (r *Rotator) HandOutOperator(name string, chain [][]byte, follows bool) {
-	kind := rotation.OldOperators
-	if follows {
-		kind = rotation.Operators
-	}
-	r.Certs.RecordIssued(kind, name, chain)
+// HandOutOperator records the certificate of an operator.
+func (r *Rotator) HandOutOperator(name string, chain [][]byte) {
+	r.Certs.RecordIssued(rotation.Operators, name, chain)
 }
 
 // awaitKubelets makes rotations wait while pods of the local cluster may have an older bundle.

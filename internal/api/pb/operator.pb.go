@@ -5808,7 +5808,7 @@ type CreateOperatorRequest struct {
 	Csr  []byte `protobuf:"bytes,3,opt,name=csr,proto3" json:"csr,omitempty"`
 	// 0 means 24 h; 1 min to 30 days.
 	Ttl *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// The client fetches newer trust lists by itself. Rotations wait for one that does not.
+	// The client fetches newer trust lists by itself. Only replicas of 0.7.0 read it.
 	Follows       bool `protobuf:"varint,5,opt,name=follows,proto3" json:"follows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
