@@ -70,7 +70,6 @@ func write(dir string, b Bundle, format Format, more ...file) error {
 	if err := prepare(dir, format); err != nil {
 		return err
 	}
-	firstCertificate := !hasFiles(dir, Format{})
 	version, err := writeVersion(dir, append(contents, more...), format.Owner)
 	if err != nil {
 		return err
@@ -78,9 +77,6 @@ func write(dir string, b Bundle, format Format, more ...file) error {
 	previousVersion, _ := os.Readlink(filepath.Join(dir, currentLink)) // the link does not exist before the first write
 	if err := link(dir, filepath.Base(version), format.names()); err != nil {
 		return errors.Join(err, os.RemoveAll(version))
-	}
-	if firstCertificate {
-		notifyEnvoy(dir)
 	}
 	if err := clean(dir, filepath.Base(version), previousVersion); err != nil {
 		return fmt.Errorf("%w: %w", errCleanup, err)
@@ -118,18 +114,6 @@ func hasFiles(dir string, format Format) bool {
 		info, err := os.Stat(filepath.Join(dir, name))
 		return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
 	})
-}
-
-// notifyEnvoy rewrites the SDS files of "federator xds bootstrap --envoy", if dir has them. An
-// Envoy that started before the first certificate existed loads it only when it reads those files
-// again. Current bootstraps make Envoy watch dir for that; those printed by release 0.2 do not.
-func notifyEnvoy(dir string) {
-	for _, name := range []string{"envoy-svid.json", "envoy-bundle.json"} {
-		path := filepath.Join(dir, name)
-		if content, err := files.Read(path, maxFile); err == nil {
-			_ = files.Replace(path, content, publicMode) // the certificate is in place regardless
-		}
-	}
 }
 
 // writeVersion writes the files into a new directory below dir.
