@@ -110,8 +110,7 @@ func (s *Source) resolved(u source.Update) source.Update {
 func (s *Source) resolvedSet(written *catalog.EndpointSet) *catalog.EndpointSet {
 	set := *written
 	complete := map[string]bool{}
-	names := hostnames.Names(written)
-	for _, name := range names {
+	for _, name := range hostnames.Names(written) {
 		status := s.names.Status(name)
 		set, complete[name] = hostnames.WithAddresses(set, name, status.Addresses), status.IsComplete()
 	}
@@ -119,21 +118,7 @@ func (s *Source) resolvedSet(written *catalog.EndpointSet) *catalog.EndpointSet 
 		name, _ := hostnames.Split(host.ID)
 		return complete[name]
 	})
-	if len(names) == 1 && len(written.Endpoints) == 0 {
-		set.Check = expecting(set.Check, names[0])
-	}
 	return &set
-}
-
-// expecting returns a check over TLS that names its server. Release 0.3.0 does not take the name from the endpoint,
-// and runs the check while this region's replicas are unreachable.
-func expecting(check *catalog.Check, name string) *catalog.Check {
-	if check == nil || !check.Detail.TLS || check.Host != "" || check.Detail.ServerName != "" {
-		return check
-	}
-	named := *check
-	named.Detail.ServerName = name
-	return &named
 }
 
 func namesOf(sets []*catalog.EndpointSet) (names []string) {
