@@ -299,10 +299,9 @@ func markOf(check string, problems []*pb.Problem) string {
 			}
 			return cmp.Or(marks[p.GetSeverity()], output.MarkGood)
 		}
-		// A 0.1 agent does not say which check a problem belongs to. The checks of a cluster are
-		// skipped if its API server is unreachable or federator is not installed.
+		// The checks of a cluster are skipped if its API server is unreachable or federator is not installed.
 		clusterUnusable := slices.Contains([]string{"api-unreachable", "not-installed", "other-namespace"}, p.GetCode())
-		maybeSkipped = maybeSkipped || p.GetCheck() == "" || clusterUnusable && slices.Contains(install.Checked(), check)
+		maybeSkipped = maybeSkipped || clusterUnusable && slices.Contains(install.Checked(), check)
 	}
 	if maybeSkipped {
 		return output.MarkSkipped
