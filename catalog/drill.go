@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/catalog/policy/traffic"
 )
 
@@ -246,20 +247,7 @@ type DrillEnd struct {
 
 // Alarm is an external check that must pass while a drill runs. Exactly one of URL and Query
 // is set.
-type Alarm struct {
-	// Name identifies the alarm in reports.
-	Name string `json:"name"`
-	// URL must answer a GET with a status from 200 to 299.
-	URL string `json:"url,omitempty"`
-	// Prometheus is the URL of the server for the query.
-	Prometheus string `json:"prometheus,omitempty"`
-	// Query is a PromQL expression with one value. It requires min, max or both.
-	Query string `json:"query,omitempty"`
-	// Min is the lowest value that passes.
-	Min *float64 `json:"min,omitempty"`
-	// Max is the highest value that passes.
-	Max *float64 `json:"max,omitempty"`
-}
+type Alarm = canary.Alarm
 
 // Gate is a lock that a service can require to be open during drills; see [Safety]. Only the
 // operators that it lists can open it.

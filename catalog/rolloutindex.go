@@ -76,7 +76,7 @@ func decodeRollout(o *Object) (value any, service traffic.Name) {
 func ValidateRolloutSpec(s canary.Spec) []error {
 	errs := s.Validate()
 	for i, a := range s.Alarms {
-		if err := ValidateAlarm(Alarm(a)); err != nil {
+		if err := ValidateAlarm(a); err != nil {
 			errs = append(errs, inField(err, "alarms", fmt.Sprint(i)))
 		}
 	}

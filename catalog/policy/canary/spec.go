@@ -149,7 +149,7 @@ func (p *Percent) ParseScalar(text string) bool { return p.UnmarshalJSON([]byte(
 // Expected describes the valid values to the author of a file.
 func (*Percent) Expected() string { return "a percentage from 0.01 to 100" }
 
-// Alarm converts to and from catalog.Alarm, which documents and validates it.
+// Alarm is an external check that must pass while a drill or a rollout runs. Package catalog validates it.
 type Alarm struct {
 	// Name identifies the alarm in reports.
 	Name string `json:"name"`

@@ -175,10 +175,8 @@ func (l *leader) pollsAlarms(v *canary.View) bool {
 func (l *leader) watchAlarms(ctx context.Context, open []*canary.View) {
 	all := map[string][]catalog.Alarm{}
 	for _, v := range open {
-		for _, a := range v.Spec.Alarms {
-			if l.pollsAlarms(v) {
-				all[v.ID] = append(all[v.ID], catalog.Alarm(a))
-			}
+		if len(v.Spec.Alarms) > 0 && l.pollsAlarms(v) {
+			all[v.ID] = v.Spec.Alarms
 		}
 	}
 	l.alarms.Watch(ctx, all)

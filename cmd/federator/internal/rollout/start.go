@@ -85,10 +85,7 @@ func (f *specFlags) request(service string) (*rolloutpb.StartRequest, error) {
 	if s.Analysis.MaxErrorIncreasePercent, err = canary.ParsePercent(f.maxIncrease); err != nil {
 		return nil, fmt.Errorf("--max-error-increase-percent: %w", err)
 	}
-	alarms, err := f.alarms()
-	for _, alarm := range alarms {
-		s.Alarms = append(s.Alarms, canary.Alarm(alarm))
-	}
+	s.Alarms, err = f.alarms()
 	if err := errors.Join(append(catalog.ValidateRolloutSpec(s), err)...); err != nil {
 		return nil, err
 	}
