@@ -302,3 +302,14 @@ func place(at string) string {
 	}
 	return at
 }
+
+// Integer reads a [WholeNumber] from low to high.
+func (r *Reader) Integer(n *yaml.Node, at string, low, high int) int {
+	return Parsed(r, n, at, func(s string) (int, error) {
+		v, ok := WholeNumber(s)
+		if !ok || v < int64(low) || v > int64(high) {
+			return 0, fmt.Errorf("%s: expected a whole number from %d to %d, found %q", at, low, high, Clip(s))
+		}
+		return int(v), nil
+	})
+}

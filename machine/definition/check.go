@@ -115,7 +115,7 @@ func (r *reader) commandCheck(n *yaml.Node, at string) Check {
 	}
 	if codes != nil {
 		c.ExitCodes = nil
-		r.List(codes, at+".exitCodes", 256, func(n *yaml.Node, at string) { c.ExitCodes = append(c.ExitCodes, r.integer(n, at, 0, 255)) })
+		r.List(codes, at+".exitCodes", 256, func(n *yaml.Node, at string) { c.ExitCodes = append(c.ExitCodes, r.Integer(n, at, 0, 255)) })
 	}
 	if len(c.ExitCodes) == 0 {
 		r.Fail(codes, "%s.exitCodes: expected the exit codes with which the check passes, such as [0, 1]", at)

@@ -103,7 +103,7 @@ func (r *reader) service(n *yaml.Node) Service {
 		yamlfile.Required("service", func(n *yaml.Node, at string) { s.Name = yamlfile.Parsed(r.Reader, n, at, catalog.ParseServiceName) }),
 		yamlfile.Optional("address", func(n *yaml.Node, at string) { s.Address = yamlfile.Parsed(r.Reader, n, at, parseAddress) }),
 		yamlfile.Optional("zone", func(n *yaml.Node, at string) { s.Zone = yamlfile.Parsed(r.Reader, n, at, parseZone) }),
-		yamlfile.Optional("weight", func(n *yaml.Node, at string) { s.Weight = uint32(r.integer(n, at, 1, 65535)) }),
+		yamlfile.Optional("weight", func(n *yaml.Node, at string) { s.Weight = uint32(r.Integer(n, at, 1, 65535)) }),
 		yamlfile.Required("ports", func(n *yaml.Node, at string) { s.Ports = r.ports(n, at) }),
 		yamlfile.Optional("checks", func(n *yaml.Node, at string) {
 			r.List(n, at, MaxChecks, func(n *yaml.Node, at string) { s.Checks = append(s.Checks, r.check(n, at, s.Ports)) })
@@ -145,16 +145,6 @@ func (r *reader) asServicesFile(n *yaml.Node, field, at string, service *yaml.No
 		r.Fail(where, "%s", strings.ReplaceAll(m.Reason, "services[0]."+field, at))
 	}
 	return catalog.EndpointSet{}
-}
-
-func (r *reader) integer(n *yaml.Node, at string, low, high int) int {
-	return yamlfile.Parsed(r.Reader, n, at, func(s string) (int, error) {
-		v, ok := yamlfile.WholeNumber(s)
-		if !ok || v < int64(low) || v > int64(high) {
-			return 0, fmt.Errorf("%s: expected a whole number from %d to %d, found %q", at, low, high, yamlfile.Clip(s))
-		}
-		return int(v), nil
-	})
 }
 
 func parseZone(s string) (string, error) { return s, catalog.ValidateLabel("zone", s) }

@@ -40,8 +40,8 @@ func (r *reader) check(n *yaml.Node, at string, ports []catalog.Port) *catalog.C
 		kind("http"), kind("https"), kind("tcp"), kind("grpc"),
 		yamlfile.Optional("interval", func(n *yaml.Node, at string) { c.Interval = r.duration(n, at, minInterval, maxInterval) }),
 		yamlfile.Optional("timeout", func(n *yaml.Node, at string) { c.Timeout = r.duration(n, at, minTimeout, maxTimeout) }),
-		yamlfile.Optional("healthyThreshold", func(n *yaml.Node, at string) { c.HealthyThreshold = r.integer(n, at, 1, maxThreshold) }),
-		yamlfile.Optional("unhealthyThreshold", func(n *yaml.Node, at string) { c.UnhealthyThreshold = r.integer(n, at, 1, maxThreshold) }),
+		yamlfile.Optional("healthyThreshold", func(n *yaml.Node, at string) { c.HealthyThreshold = r.Integer(n, at, 1, maxThreshold) }),
+		yamlfile.Optional("unhealthyThreshold", func(n *yaml.Node, at string) { c.UnhealthyThreshold = r.Integer(n, at, 1, maxThreshold) }),
 	})
 	if n.Kind != yaml.MappingNode {
 		return nil

@@ -32,16 +32,6 @@ func (r *reader) label(n *yaml.Node, at, what string) string {
 	return yamlfile.Parsed(r.Reader, n, at, func(s string) (string, error) { return s, catalog.ValidateLabel(what, s) })
 }
 
-func (r *reader) integer(n *yaml.Node, at string, low, high int) int {
-	return yamlfile.Parsed(r.Reader, n, at, func(s string) (int, error) {
-		v, ok := yamlfile.WholeNumber(s)
-		if !ok || v < int64(low) || v > int64(high) {
-			return 0, fmt.Errorf("%s: expected a whole number from %d to %d, found %q", at, low, high, yamlfile.Clip(s))
-		}
-		return int(v), nil
-	})
-}
-
 func (r *reader) duration(n *yaml.Node, at string, low, high time.Duration) time.Duration {
 	return yamlfile.Parsed(r.Reader, n, at, func(s string) (time.Duration, error) {
 		d, err := time.ParseDuration(s)

@@ -41,7 +41,7 @@ func (r *reader) port(n *yaml.Node, at string) catalog.Port {
 	}
 	r.Fields(n, at, []yamlfile.Field{
 		yamlfile.Optional("name", func(n *yaml.Node, at string) { p.Name = yamlfile.Parsed(r.Reader, n, at, parsePortName) }),
-		yamlfile.Required("port", func(n *yaml.Node, at string) { p.Number = uint16(r.integer(n, at, 1, 65535)) }),
+		yamlfile.Required("port", func(n *yaml.Node, at string) { p.Number = uint16(r.Integer(n, at, 1, 65535)) }),
 		yamlfile.Optional("protocol", func(n *yaml.Node, at string) { p.Protocol = yamlfile.Parsed(r.Reader, n, at, parseProtocol) }),
 		yamlfile.Optional("appProtocol", func(n *yaml.Node, at string) { p.AppProtocol = yamlfile.Parsed(r.Reader, n, at, parseAppProtocol) }),
 	})
@@ -118,7 +118,7 @@ func (r *reader) endpoint(n *yaml.Node, at string, set *catalog.EndpointSet) (e 
 	r.Fields(n, at, []yamlfile.Field{
 		yamlfile.Required("address", func(n *yaml.Node, at string) { where = yamlfile.Parsed(r.Reader, n, at, parseLocation) }),
 		yamlfile.Optional("zone", func(n *yaml.Node, at string) { e.Zone = r.label(n, at, "zone") }),
-		yamlfile.Optional("weight", func(n *yaml.Node, at string) { e.Weight = uint32(r.integer(n, at, 1, 65535)) }),
+		yamlfile.Optional("weight", func(n *yaml.Node, at string) { e.Weight = uint32(r.Integer(n, at, 1, 65535)) }),
 		yamlfile.Optional("hostname", func(n *yaml.Node, at string) { e.Hostname = r.label(n, at, "hostname") }),
 		yamlfile.Optional("ports", func(n *yaml.Node, at string) { e.Ports = r.portNumbers(n, at, set.Ports) }),
 		yamlfile.Optional("id", func(n *yaml.Node, at string) { e.ID = yamlfile.Parsed(r.Reader, n, at, parseID) }),
@@ -190,7 +190,7 @@ func (r *reader) portNumbers(n *yaml.Node, at string, ports []catalog.Port) map[
 	for _, p := range ports {
 		if p.Name != "" {
 			fields = append(fields, yamlfile.Optional(p.Name, func(n *yaml.Node, at string) {
-				numbers[p.Name] = uint16(r.integer(n, at, 1, 65535))
+				numbers[p.Name] = uint16(r.Integer(n, at, 1, 65535))
 			}))
 		}
 	}
