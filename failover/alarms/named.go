@@ -17,7 +17,7 @@ func QueryNamed(ctx context.Context, credentials, name, query string) (float64, 
 	}
 	i := slices.IndexFunc(servers, func(s alarmServer) bool { return s.Name == name })
 	if i < 0 || name == "" {
-		return 0, fmt.Errorf("no server has the name %s; add one to %s on every replica", name,
+		return 0, fmt.Errorf("no server has the name %s; add one to %s on every replica (in Kubernetes, to the Secret federator-alarms)", name,
 			cmp.Or(credentials, "the file of the setting alarmCredentials"))
 	}
 	poller := NewPoller(slog.New(slog.DiscardHandler), "", credentials)

@@ -45,6 +45,8 @@ type departure struct {
 	before float64
 	load   *arrivalspb.Load
 	loadAt time.Time
+	// hasQuery is true if the service's policy has a load query, and the scope is one that it can measure.
+	hasQuery bool
 	// reports is true if all known clients report their calls, so that the objective covers them.
 	reports bool
 	// isKept is true if the calls to a kept name could not move at some time. They explain a load that stays.
@@ -138,6 +140,8 @@ func (d *departureWatch) note(view arrivals.View, world *whatif.World, scope cat
 		found := view.Of(s, scope)
 		service.isKept = service.isKept || len(whatif.Immovable(s, scope)) > 0
 		service.unseen = found.Unseen
+		policy, _ := world.Conditions.Policy(name)
+		service.hasQuery = policy.Capacity != nil && policy.Capacity.Load != nil && scope.Zone == "" && scope.Cluster == ""
 		if found.Unseen == "" {
 			service.seenUntil = now
 			for _, e := range found.Endpoints {
@@ -188,6 +192,9 @@ func (d *departureWatch) result(scope catalog.Scope, nameOf func(string) string,
 		case s.load != nil:
 			doubts.Add(name, fmt.Sprintf("the load query still shows traffic, but it looks back %s; choose a longer hold", s.load.Window.AsDuration()))
 		case s.reports:
+		case s.unseen != "" && s.hasQuery:
+			doubts.Add(name, "it is unknown whether the real traffic left, because its load query gave no result for "+scope.String()+
+				"; see federator check")
 		case s.unseen != "":
 			doubts.Add(name, fmt.Sprintf("it is unknown whether the real traffic left, because %s; %s", s.unseen, arrivals.HowToMeasure))
 		default:

@@ -45,6 +45,7 @@ func TestDrillPassesOnlyIfTheRealTrafficLeft(t *testing.T) {
 		list    func(second int) *arrivalspb.ArrivalList
 		zone    string
 		reports bool
+		query   bool
 		form    catalog.KeptName
 		verdict drill.Verdict
 		why     string
@@ -56,6 +57,7 @@ func TestDrillPassesOnlyIfTheRealTrafficLeft(t *testing.T) {
 		"it stops by chance":      {list: machineWith(1, 50, 0), verdict: drill.Failed, why: "10.3.0.100 still called"},
 		"it calls rarely":         {list: machineWith(35, 99, 0), verdict: drill.Failed, why: "10.3.0.100 still called"},
 		"nothing measures":        {list: nothing, verdict: drill.Unproven, why: "it did prove: no lookup failed, in 1 region; 9 calls succeeded"},
+		"the query fails":         {list: nothing, query: true, verdict: drill.Unproven, why: "its load query gave no result"},
 		"all clients report":      {list: nothing, reports: true, verdict: drill.Passed},
 		"the load leaves":         {list: queryWith(30, 1), verdict: drill.Passed, why: "the real traffic of shop/checkout left"},
 		"the load stays":          {list: queryWith(30, 20), reports: true, verdict: drill.Failed, why: "still got 20 of 100 requests a second"},
@@ -77,6 +79,10 @@ func TestDrillPassesOnlyIfTheRealTrafficLeft(t *testing.T) {
 		set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "west-1", Service: shop("checkout")}, Endpoints: endpoints}
 		set.Properties = &catalog.Properties{KeptName: test.form}
 		world := whatif.World{Services: []*catalog.Service{{Name: shop("checkout"), Backends: []catalog.Backend{{Region: "us-west", Set: set}}}}}
+		world.Conditions = &catalog.Conditions{Policies: map[string]catalog.Policy{}}
+		if test.query {
+			world.Conditions.Policies["shop/checkout"] = catalog.Policy{Capacity: &catalog.Capacity{Load: &catalog.LoadQuery{}}}
+		}
 		v := standing(catalog.DrillEnded)
 		v.Begun = time.Now()
 		v.Outcome = catalog.OutcomeSucceeded

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -22,7 +23,7 @@ type Row struct {
 	Form string `json:"form"`
 	// State is "local", "overflowing", "held", or "down" without a ready endpoint.
 	State string `json:"state"`
-	// OwnPods counts the ready pods that Kubernetes lists. Added counts the ready entries that federator lists, by cluster.
+	// OwnPods counts the ready pods that the own selector matches. Added counts the ready entries that federator lists, by cluster.
 	OwnPods int            `json:"ownPods"`
 	Added   map[string]int `json:"added"`
 	// Problem says why the condition NameKept is not true.
@@ -43,7 +44,7 @@ func View(ctx context.Context, c *laptop.Cluster, namespace string) (rows []Row,
 	for _, x := range exports {
 		row := Row{Context: c.Context, Service: x.Namespace + "/" + x.Name, Form: x.Annotations[keptname.Annotation], State: "local"}
 		n := byName[row.Service]
-		row.OwnPods, row.Added = len(keptname.Ready(n.Own...)), map[string]int{}
+		row.OwnPods, row.Added = len(keptname.Ready(slices.Concat(n.Own, n.PodSlices)...)), map[string]int{}
 		entries := map[string][]*discoveryv1.EndpointSlice{}
 		for _, s := range n.Written {
 			cluster := s.Labels[mcsv1beta1.LabelSourceCluster]

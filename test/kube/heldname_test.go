@@ -136,7 +136,7 @@ func heldAndEdited(x *fixture) {
 	x.watchForGaps(west)
 	stop := x.evacuate(west)
 	x.isHeld(west, euPod)
-	x.prints(x.command(west, "names").OK(x), "web full held 0 1 in "+eu)
+	x.prints(x.command(west, "names").OK(x), "web full held 1 1 in "+eu)
 	x.prints(x.testbed.Replicas(eu)[0].CLI("endpoints", x.ns+"/web").OK(x), westPod)
 	x.applyService()
 	x.kubectl(west, "patch", "service", "web", "--type=json", "-p", `[{"op":"replace","path":"/spec/ports/0/name","value":"renamed"}]`)

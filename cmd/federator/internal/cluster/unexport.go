@@ -9,11 +9,15 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/install"
 	"github.com/federator/federator/install/keeping"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/kube/laptop"
 )
 
 func (a *app) unexportCmd() *cobra.Command {
@@ -26,7 +30,8 @@ func (a *app) unexportCmd() *cobra.Command {
 		})),
 		Long: `Delete the ServiceExport of a Service. The Service itself stays. This is the same as "export --delete".
 
-The command refuses if the Service keeps its name, and has no ready pods of its own.
+The command refuses if the Service keeps its name, and has no ready pods of its own. It also
+refuses if other clusters export the Service, and only this one has ready pods.
 With --all or --selector, it lists the Services and asks for confirmation.`,
 		Example: `  federator unexport checkout -n shop --context us-west
   federator unexport --all --except checkout -n shop --context us-west`,
@@ -56,7 +61,7 @@ func (a *app) unexport(ctx context.Context, o *exportOptions, names []string) er
 	}
 	for _, name := range names {
 		if !o.force {
-			err = errors.Join(err, keeping.CheckRemoval(ctx, cluster, o.namespace, name))
+			err = errors.Join(err, keeping.CheckRemoval(ctx, cluster, o.namespace, name), a.checkOtherClusters(ctx, cluster, o.namespace, name))
 		}
 	}
 	if err == nil && o.all && len(names) > 0 {
@@ -83,4 +88,37 @@ func (a *app) unexport(ctx context.Context, o *exportOptions, names []string) er
 		return a.PrintResult(results[0], lines[0])
 	}
 	return a.PrintResult(map[string]any{"exports": results}, cmp.Or(strings.Join(lines, "\n"), "no such Service is exported from "+cluster.Context))
+}
+
+// checkOtherClusters returns an error if the other clusters that export a service depend on the pods of this one. Only a replica knows
+// their endpoints. Without one, this cluster publishes no change anyway, and the command must stay usable to clean up.
+func (a *app) checkOtherClusters(ctx context.Context, c *laptop.Cluster, namespace, name string) error {
+	imported, err := c.MCS.MulticlusterV1beta1().ServiceImports(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil || len(imported.Status.Clusters) < 2 {
+		return nil
+	}
+	service := namespace + "/" + name
+	var here, elsewhere bool
+	if err := a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
+		status, err := agent.Status(ctx, &pb.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		listed, err := agent.Endpoints(ctx, &pb.EndpointsRequest{Service: service})
+		for _, e := range listed.GetEndpoints() {
+			if e.GetHealth() != catalog.Unhealthy.String() && e.GetHealth() != catalog.Draining.String() {
+				here = here || e.GetCluster() == status.GetSelf().GetCluster()
+				elsewhere = elsewhere || e.GetCluster() != status.GetSelf().GetCluster()
+			}
+		}
+		return err
+	}); err != nil {
+		a.Progress("warning: no replica says whether other clusters depend on the pods of " + service + " in " + c.Context)
+		return nil
+	}
+	if here && !elsewhere {
+		return fmt.Errorf("context %s: %s would stop working in the other clusters, because only this one has ready pods; "+
+			"give it ready pods there first, or pass --force", c.Context, service)
+	}
+	return nil
 }
