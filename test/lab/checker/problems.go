@@ -276,7 +276,7 @@ func unnamed(targets []Target, replies []answers, all []Expectation, now time.Ti
 }
 
 // Outlasting are the codes of the problems that are meant to be reported for a while after their fault has ended.
-var Outlasting = []string{"endpoint-flapping", "region-flapping", "replica-paused"}
+var Outlasting = []string{"endpoint-flapping", "region-flapping", "removed-region-trusted", "replica-paused"}
 
 // noise lists what is found and is not in the baseline.
 func noise(targets []Target, replies []answers, baseline map[string][]Finding, now time.Time) []Violation {
