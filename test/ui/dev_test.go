@@ -109,7 +109,7 @@ func (b *tab) checkViews() {
 }
 
 func (b *tab) checkWhatIf(dir string, run func(...string)) {
-	b.visit("/what-if", "Yes: you can lose any one region or zone")
+	b.visit("/what-if", "Unproven: no single loss is known to do harm", "Capacity is known for 1 of")
 	b.lacks(".gauge.bad")
 	run("apply", "-f", filepath.Join(dir, "peak.yaml"))
 	b.sees("No: you cannot lose eu-central", "is overloaded in asia-east and us-west", "Endpoints needed")
