@@ -40,7 +40,7 @@ func startServer(t *testing.T, path Path, c testCase, name string) *server {
 		go s.accept(l)
 		return s
 	}
-	web := &http.Server{Handler: s, Protocols: new(http.Protocols)}
+	web := &http.Server{Handler: s, Protocols: new(http.Protocols), MaxHeaderValueCount: 10_000}
 	web.Protocols.SetHTTP1(true)
 	web.Protocols.SetUnencryptedHTTP2(true)
 	t.Cleanup(func() { _ = web.Close() })
