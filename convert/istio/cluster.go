@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
@@ -200,7 +200,7 @@ func (c *conversion) addService(s *service) {
 func (c *conversion) narrowed(from *source, parent *service, suffix string, selector labels) *service {
 	both, possible := parent.selector.and(selector)
 	for key, value := range both {
-		possible = possible && validation.IsQualifiedName(key) == nil && validation.IsValidLabelValue(value) == nil
+		possible = possible && content.IsLabelKey(key) == nil && content.IsLabelValue(value) == nil
 	}
 	others := c.servicesIn[parent.name.Namespace]
 	if !possible || len(parent.selector) == 0 || len(parent.ports) == 0 || !c.spend(len(others)) {

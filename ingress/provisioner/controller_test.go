@@ -19,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -377,6 +378,7 @@ func TestParametersOfTheGatewayOverrideThoseOfItsClass(t *testing.T) {
 func TestAStaticAddressMustBeThatOfTheLoadBalancer(t *testing.T) {
 	scenario(t, func(h *harness) {
 		h.gateway("addresses: [{value: 10.0.0.1}]", httpListener)
+		//lint:ignore SA1019 a Gateway's address has no other portable field
 		if s := h.service(); s.Spec.LoadBalancerIP != "10.0.0.1" || len(s.Spec.ExternalIPs) > 0 {
 			h.Errorf("found %+v", s.Spec)
 		}
@@ -463,7 +465,7 @@ func TestEveryGatewayNameGivesValidAndDistinctNames(t *testing.T) {
 	seen := map[string]bool{}
 	for _, name := range []string{"web", "a.b", "a-b", "1st", strings.Repeat("a", 56), strings.Repeat("a", 57), strings.Repeat("a.", 120) + "a"} {
 		object := objectName(name)
-		if errs := append(validation.IsDNS1035Label(object), validation.IsValidLabelValue(labelValue(name))...); len(errs) > 0 || seen[object] {
+		if errs := append(validation.IsDNS1035Label(object), content.IsLabelValue(labelValue(name))...); len(errs) > 0 || seen[object] {
 			t.Errorf("%s gives %s: %v", name, object, errs)
 		}
 		seen[object] = true

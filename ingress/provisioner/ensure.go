@@ -168,6 +168,7 @@ func assignService(live, want *corev1.Service) {
 	live.Spec.Selector = want.Spec.Selector
 	live.Spec.Ports = ports
 	live.Spec.ExternalTrafficPolicy = want.Spec.ExternalTrafficPolicy
+	//lint:ignore SA1019 a Gateway's address has no other portable field
 	live.Spec.LoadBalancerIP = want.Spec.LoadBalancerIP
 	hadRanges := slices.Contains(appliedTo(live).Annotations, corev1.AnnotationLoadBalancerSourceRangesKey)
 	if hadRanges || len(want.Spec.LoadBalancerSourceRanges) > 0 {

@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -54,7 +55,7 @@ func objectName(gatewayName string) string {
 
 // labelValue returns a name, or a substitute if a label cannot hold it.
 func labelValue(name string) string {
-	if len(name) <= validation.LabelValueMaxLength {
+	if len(name) <= content.LabelValueMaxLength {
 		return name
 	}
 	return hashed(name, name)
@@ -128,7 +129,7 @@ func (b *blueprint) service() *corev1.Service {
 			Name:       "tcp-" + strconv.Itoa(int(number)),
 			Protocol:   corev1.ProtocolTCP,
 			Port:       int32(number),
-			TargetPort: intstr.FromInt(int(number)),
+			TargetPort: intstr.FromInt32(int32(number)),
 		})
 	}
 	if b.serviceType != corev1.ServiceTypeClusterIP {
@@ -136,6 +137,7 @@ func (b *blueprint) service() *corev1.Service {
 	}
 	if b.serviceType == corev1.ServiceTypeLoadBalancer {
 		if addresses := b.staticAddresses(); len(addresses) > 0 {
+			//lint:ignore SA1019 a Gateway's address has no other portable field
 			spec.LoadBalancerIP = addresses[0]
 		}
 		// Clouds read the annotation too, but kube-proxy and its replacements read only the field.

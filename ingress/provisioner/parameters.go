@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
@@ -143,7 +144,7 @@ func (p *parameters) setNodeSelector(text string) (err error) {
 func (p *parameters) setTolerations(text string) error {
 	p.tolerations = nil
 	for _, taint := range words(text) {
-		if len(validation.IsQualifiedName(taint)) > 0 {
+		if len(content.IsLabelKey(taint)) > 0 {
 			return errors.New("expected the keys of taints, separated by commas")
 		}
 		p.tolerations = append(p.tolerations, corev1.Toleration{Key: taint, Operator: corev1.TolerationOpExists})
@@ -163,7 +164,7 @@ func (p *parameters) setImagePullSecrets(text string) error {
 }
 
 func (p *parameters) setLoadBalancerClass(text string) error {
-	if text != "" && len(validation.IsQualifiedName(text)) > 0 {
+	if text != "" && len(content.IsLabelKey(text)) > 0 {
 		return errors.New("expected a name such as example.com/internal")
 	}
 	p.loadBalancerClass = text

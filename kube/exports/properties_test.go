@@ -74,6 +74,7 @@ func TestKEP1645TrafficPoliciesAndIPFamiliesComeFromTheService(t *testing.T) {
 		},
 		"distribution": {
 			edit: func(s *corev1.Service) {
+				//lint:ignore SA1019 Services still have this value
 				s.Spec.TrafficDistribution = new(corev1.ServiceTrafficDistributionPreferClose)
 			},
 			want:        &catalog.Properties{TrafficDistribution: "PreferClose"},

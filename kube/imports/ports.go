@@ -6,8 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/apimachinery/pkg/util/validation"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
@@ -158,7 +158,7 @@ func importPorts(ports []catalog.Port) []mcsv1beta1.ServicePort {
 // appProtocol returns nil for a value that the API server would reject. A services file can
 // contain any value.
 func appProtocol(p catalog.Port) *string {
-	if len(validation.IsQualifiedName(p.AppProtocol)) > 0 {
+	if len(content.IsLabelKey(p.AppProtocol)) > 0 {
 		return nil
 	}
 	return &p.AppProtocol

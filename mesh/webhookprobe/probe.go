@@ -148,7 +148,7 @@ func retry(ctx context.Context, limit time.Duration, attempt func(context.Contex
 
 func (p Probe) pod(metadata metav1.ObjectMeta, credentials []byte) *corev1.Pod {
 	replica := p.Replicas.Containers[0]
-	listening := corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt(p.Port)}}
+	listening := corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(int32(p.Port))}}
 	metadata = *metadata.DeepCopy()
 	othermesh.KeepAway(&metadata)
 	return &corev1.Pod{ObjectMeta: metadata, Spec: corev1.PodSpec{
@@ -175,7 +175,7 @@ func (p Probe) pod(metadata metav1.ObjectMeta, credentials []byte) *corev1.Pod {
 }
 
 func (p Probe) service(metadata metav1.ObjectMeta) *corev1.Service {
-	ports := []corev1.ServicePort{{Port: 443, TargetPort: intstr.FromInt(p.Port)}}
+	ports := []corev1.ServicePort{{Port: 443, TargetPort: intstr.FromInt32(int32(p.Port))}}
 	return &corev1.Service{ObjectMeta: metadata, Spec: corev1.ServiceSpec{Selector: metadata.Labels, Ports: ports}}
 }
 
@@ -183,7 +183,7 @@ func (p Probe) service(metadata metav1.ObjectMeta) *corev1.Service {
 func (p Probe) policy(metadata metav1.ObjectMeta) *networkingv1.NetworkPolicy {
 	return &networkingv1.NetworkPolicy{ObjectMeta: metadata, Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: metav1.LabelSelector{MatchLabels: metadata.Labels},
-		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: []networkingv1.NetworkPolicyPort{{Port: new(intstr.FromInt(p.Port))}}}},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: []networkingv1.NetworkPolicyPort{{Port: new(intstr.FromInt32(int32(p.Port)))}}}},
 	}}
 }
 

@@ -140,7 +140,9 @@ func (b *balancerController) allocate(services []corev1.Service) error {
 	for _, s := range services {
 		host := b.cluster.BalancerHostName(s.Namespace, s.Name)
 		address, ok := b.addresses[host]
+		//lint:ignore SA1019 load balancers still honour the field
 		if s.Spec.LoadBalancerIP != "" {
+			//lint:ignore SA1019 load balancers still honour the field
 			if static := b.cluster.StaticBalancerAddress(); s.Spec.LoadBalancerIP == static.String() {
 				addresses[host] = static
 			}

@@ -105,6 +105,7 @@ func policing(x *fixture, region, name, policy, distribution string) {
 
 func trafficPolicies(x *fixture) {
 	for name, spec := range map[string]corev1.ServiceSpec{
+		//lint:ignore SA1019 Services still have this value
 		"plain": web(), "local": policed(corev1.ServiceInternalTrafficPolicyLocal, ""), "close": policed("", corev1.ServiceTrafficDistributionPreferClose),
 	} {
 		x.put(west, name, spec, "10.0.0.1")

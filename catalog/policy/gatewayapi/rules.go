@@ -38,6 +38,7 @@ func (c *converter) httpRoute(spec *gateway.HTTPRouteSpec) Result {
 }
 
 func (c *converter) httpRule(at string, written *gateway.HTTPRouteRule) traffic.RouteRule {
+	//lint:ignore SA1019 routes that still have the field get a warning
 	rule := c.rule(at, written.Name, written.Filters, written.SessionPersistence)
 	for j, match := range written.Matches {
 		rule.Matches = append(rule.Matches, c.httpMatch(index(at+".matches", j), match))
@@ -69,6 +70,7 @@ func (c *converter) grpcRoute(spec *gateway.GRPCRouteSpec) Result {
 }
 
 func (c *converter) grpcRule(at string, written *gateway.GRPCRouteRule) traffic.RouteRule {
+	//lint:ignore SA1019 routes that still have the field get a warning
 	rule := c.rule(at, written.Name, asHTTPFilters(written.Filters), written.SessionPersistence)
 	for j, match := range written.Matches {
 		rule.Matches = append(rule.Matches, c.grpcMatch(index(at+".matches", j), match))
