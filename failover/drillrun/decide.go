@@ -31,7 +31,9 @@ type world struct {
 	// seen is since when this leader knows each drill.
 	seen map[string]time.Time
 	// isolated is true if the local region is cut off, by a fault or by a drill.
-	isolated    bool
+	isolated bool
+	// probing is true while the probes have yet to show whether it is; see [awaitsProbes].
+	probing     bool
 	evacuations []string
 	// judge returns the current findings against a drill.
 	judge func(catalog.Drill) []drill.Finding
@@ -203,7 +205,11 @@ func (w *world) guard(v *catalog.DrillView) *action {
 			return w.abort(v, catalog.OutcomeAborted, why)
 		}
 	}
-	if why := w.findings(v.Drill, breaking()); why != "" {
+	codes := breaking()
+	if w.probing { // the other rules count the endpoints that are being probed
+		codes = []string{drill.GateClosed}
+	}
+	if why := w.findings(v.Drill, codes); why != "" {
 		return w.abort(v, catalog.OutcomeAborted, why)
 	}
 	return nil

@@ -216,6 +216,7 @@ func TestTheGuardEndsADrillThatMeetsAFailure(t *testing.T) {
 		{"a gate was closed", "eu-central", running(nil), func(w *world) { w.judge = finding(drill.GateClosed) }, "d mark end aborted"},
 		{"a silent region breaks no rule by itself", "eu-central", running(nil), func(w *world) { w.judge = finding(drill.RegionUnreachable) }, ""},
 		{"rules do not end what was forced", "eu-central", running(func(v *catalog.DrillView) { v.Forced = true }), func(w *world) { w.judge = finding(drill.UnderMinEndpoints) }, ""},
+		{"pending probes do not break a rule", "eu-central", running(nil), func(w *world) { w.probing, w.judge = true, finding(drill.UnderMinEndpoints) }, ""},
 		{"who is cut off only counts down", "eu-central", running(nil), func(w *world) { w.isolated, w.judge = true, finding(drill.UnderMinEndpoints) }, ""},
 		{"an alarm ends it", "us-west", running(nil), func(w *world) { w.failing = func(string) string { return "alarm a: bad" } }, "d mark end aborted"},
 		{"alarms are the coordinator's", "eu-central", running(nil), func(w *world) { w.failing = func(string) string { return "alarm a: bad" } }, ""},

@@ -243,10 +243,12 @@ func (r *Runner) World(now time.Time) *world {
 	w := &world{
 		now: now, region: r.Members.Self.Region, Members: r.Members.Regions(),
 		drills: r.Catalog.Drills(), seen: map[string]time.Time{},
-		isolated: mayBeCutOff(cond, r.Members.Others()), evacuations: slices.Sorted(maps.Keys(cond.Evacuations)),
-		judge:   r.Judge,
-		failing: func(string) string { return "" },
-		blocked: func(name string) bool { return blocked(r.Catalog.Schedules()[name], now) },
+		isolated:    cond.Isolated || cond.CutOff != "",
+		probing:     awaitsProbes(cond, r.Members.Others()),
+		evacuations: slices.Sorted(maps.Keys(cond.Evacuations)),
+		judge:       r.Judge,
+		failing:     func(string) string { return "" },
+		blocked:     func(name string) bool { return blocked(r.Catalog.Schedules()[name], now) },
 	}
 	for _, e := range r.Catalog.ScopedEvacuations() {
 		if !e.FromCluster() { // a namespace must not be able to prevent scheduled drills
@@ -257,12 +259,12 @@ func (r *Runner) World(now time.Time) *world {
 	return w
 }
 
-// mayBeCutOff reports whether the local region is cut off, or will be unless an endpoint of another region answers its first probe.
+// awaitsProbes reports whether the local region will count as cut off, unless an endpoint of another region answers its first probe.
 // The probes of one region can fail before those of the others. That must not look like the loss of a standby.
-func mayBeCutOff(c *catalog.Conditions, others []string) bool {
+func awaitsProbes(c *catalog.Conditions, others []string) bool {
 	isSilent := func(region string) bool { return c.Reach[region] == catalog.Silent }
 	answers := func(region string) bool { return !isSilent(region) && c.Reach[region] != catalog.Out }
-	return c.Isolated || c.CutOff != "" || slices.ContainsFunc(others, isSilent) && !slices.ContainsFunc(others, answers)
+	return slices.ContainsFunc(others, isSilent) && !slices.ContainsFunc(others, answers)
 }
 
 // alarming returns the alarms of the running drills that this region coordinates,

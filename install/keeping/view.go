@@ -44,7 +44,8 @@ func View(ctx context.Context, c *laptop.Cluster, namespace string) (rows []Row,
 	for _, x := range exports {
 		row := Row{Context: c.Context, Service: x.Namespace + "/" + x.Name, Form: x.Annotations[keptname.Annotation], State: "local"}
 		n := byName[row.Service]
-		row.OwnPods, row.Added = len(keptname.Ready(slices.Concat(n.Own, n.PodSlices)...)), map[string]int{}
+		row.OwnPods = len(keptname.Ready(slices.Concat(n.Own, n.PodSlices)...))
+		row.Added = map[string]int{}
 		entries := map[string][]*discoveryv1.EndpointSlice{}
 		for _, s := range n.Written {
 			cluster := s.Labels[mcsv1beta1.LabelSourceCluster]

@@ -33,7 +33,8 @@ type outsideUsers struct {
 	calls     int
 }
 
-// startProvider runs gdnsd with the settings of docs/failover/outside-traffic.md. It checks every 3 s, follows after two checks, and has a TTL of 5 s.
+// startProvider runs gdnsd with the settings of docs/failover/outside-traffic.md. It checks every 3 s,
+// follows after two checks, and has a TTL of 5 s.
 func (a *adoption) startProvider() *outsideUsers {
 	u := &outsideUsers{ingresses: map[string]string{}}
 	balancer := func(c *cluster) string {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/catalog"
@@ -91,13 +92,19 @@ func (a *app) unexport(ctx context.Context, o *exportOptions, names []string) er
 }
 
 // checkOtherClusters returns an error if the other clusters that export a service depend on the pods of this one. Only a replica knows
-// their endpoints. Without one, this cluster publishes no change anyway, and the command must stay usable to clean up.
+// their endpoints. If none answers, it only warns, because the command must stay usable to clean up after a broken installation.
 func (a *app) checkOtherClusters(ctx context.Context, c *laptop.Cluster, namespace, name string) error {
 	imported, err := c.MCS.MulticlusterV1beta1().ServiceImports(namespace).Get(ctx, name, metav1.GetOptions{})
-	if err != nil || len(imported.Status.Clusters) < 2 {
+	service := namespace + "/" + name
+	switch {
+	case apierrors.IsNotFound(err):
+		return nil
+	case err != nil:
+		return fmt.Errorf("context %s: cannot tell whether other clusters depend on %s: %w; pass --force to go on anyway",
+			c.Context, service, err)
+	case len(imported.Status.Clusters) < 2:
 		return nil
 	}
-	service := namespace + "/" + name
 	var here, elsewhere bool
 	if err := a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
 		status, err := agent.Status(ctx, &pb.StatusRequest{})
