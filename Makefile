@@ -131,7 +131,7 @@ THEN_HEADLINES = status=$$?; go run ./test/performance/headlines && exit $$statu
 
 # These flags replace the user's, which may turn off optimizations. BENCH_GOFLAGS= uses those of go env.
 BENCH_GOFLAGS = -trimpath
-bench-report: envoy ## the tables of docs/reference/measurements.md; needs nsd and dnsperf; ONLY=Edit: one measurement; RUNS=5: medians and ranges; SMALL=1: a trial run; AGAINST=COMMIT: list regressions
+bench-report: envoy ## the tables of docs/reference/measurements.md and test/performance/README.md; needs nsd and dnsperf; ONLY=Edit: one measurement; RUNS=5: medians and ranges; SMALL=1: a trial run; AGAINST=COMMIT: list regressions
 	GOFLAGS='$(BENCH_GOFLAGS)' go run ./test/performance/report -only '$(ONLY)' -against '$(AGAINST)' -runs $(or $(RUNS),1) $(if $(SMALL),-small); \
 		$(THEN_HEADLINES)
 

@@ -124,9 +124,15 @@ func TestTheContentsListEveryPage(t *testing.T) {
 	}
 }
 
-// Rules and tables belong in the reference, which has no budget.
+// The budgets of the manual, in words as wc -w counts them, which includes the bars of tables. A page of a task should
+// have about 1,200. Lower a budget when the manual shrinks, and make room for a new text by removing another.
+const (
+	pageBudget   = 1350
+	tasksBudget  = 55_000
+	manualBudget = 129_000
+)
+
 func TestThePagesOfTasksStayShort(t *testing.T) {
-	const pageBudget, totalBudget = 1400, 55_000 // words; a page should have about 1,200
 	total := 0
 	for _, path := range manualPages(t) {
 		if filepath.Dir(path) == "reference" {
@@ -138,8 +144,21 @@ func TestThePagesOfTasksStayShort(t *testing.T) {
 		}
 		total += words
 	}
-	if total > totalBudget {
-		t.Errorf("the pages outside the reference have %d words, over %d", total, totalBudget)
+	if total > tasksBudget {
+		t.Errorf("the pages outside the reference have %d words, over %d", total, tasksBudget)
+	}
+}
+
+func TestTheManualStaysShort(t *testing.T) {
+	total := 0
+	for _, path := range pages(t) {
+		if filepath.IsLocal(path) {
+			total += len(strings.Fields(page(t, path)))
+		}
+	}
+	if total > manualBudget {
+		t.Errorf("the manual has %d words, over %d: state each fact once, and move what only explains the design into a DESIGN.md",
+			total, manualBudget)
 	}
 }
 

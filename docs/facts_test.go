@@ -20,7 +20,7 @@ func TestNumbersInTheManualAreThoseOfTheProgram(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"install/upgrade.md": fmt.Sprintf("understands protocols %d to %d", state.MinProtocol, state.Protocol),
-		"reference/dns.md":   fmt.Sprintf("a replica also waits up to %s s for the other regions", waits[1]),
+		"reference/dns.md":   fmt.Sprintf("up to %s s for the other regions", waits[1]),
 	} {
 		if text := strings.Join(strings.Fields(page(t, name)), " "); !strings.Contains(text, want) {
 			t.Errorf("%s: expected %q", name, want)

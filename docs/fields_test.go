@@ -35,11 +35,16 @@ func TestTheReferenceOfObjectsIsCurrent(t *testing.T) {
 	table := manual.Header("kind", "on the command line", "namespaced", "role that may write it")
 	all := builtin.All()
 	slices.SortFunc(all, func(a, b *kinds.Kind) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	w := newFieldWriter(t)
+	for _, k := range inOrderOfDescription(all) {
+		if k.APIVersion == kinds.APIVersion {
+			manual.Generated(t, "reference/objects.md", k.Name, w.table(k.Name, writtenSpec(k)), *update)
+		}
+	}
 	for _, k := range all {
 		name := "`" + k.Name + "`"
 		if k.APIVersion == kinds.APIVersion {
 			name = "[" + name + "](#" + strings.ToLower(k.Name) + ")"
-			manual.Generated(t, "reference/objects.md", k.Name, fieldTable(t, writtenSpec(k)), *update)
 		}
 		if k.Kubernetes.Only {
 			continue
@@ -50,22 +55,53 @@ func TestTheReferenceOfObjectsIsCurrent(t *testing.T) {
 	manual.Generated(t, "reference/objects.md", "kinds", table, *update)
 }
 
-func TestTheReferenceOfTheConfigurationIsCurrent(t *testing.T) {
-	manual.Generated(t, "reference/configuration.md", "fields", fieldTable(t, reflect.TypeFor[replica.Config]()), *update)
+// inOrderOfDescription decides which kind lists the fields that several have. The others refer to it.
+func inOrderOfDescription(all []*kinds.Kind) []*kinds.Kind {
+	rank := map[string]int{"TrafficPolicy": -1, "TelemetryPolicy": -1, "FederationPolicy": 1}
+	return slices.SortedStableFunc(slices.Values(all), func(a, b *kinds.Kind) int {
+		return cmp.Compare(rank[a.Name], rank[b.Name])
+	})
 }
 
-// fieldTable describes the fields of a struct by their comments and their markers for CRDs.
-func fieldTable(t *testing.T, of reflect.Type) string {
-	w := fieldWriter{t: t, described: map[reflect.Type]string{}}
+func TestTheReferenceOfTheConfigurationIsCurrent(t *testing.T) {
+	table := newFieldWriter(t).table("", reflect.TypeFor[replica.Config]())
+	manual.Generated(t, "reference/configuration.md", "fields", table, *update)
+}
+
+// fieldWriter describes the fields of structs by their comments and their markers for CRDs. It describes each struct
+// once, also if several kinds have it.
+type fieldWriter struct {
+	t         *testing.T
+	described map[reflect.Type]fieldPlace
+	// kind and rows belong to the table that is being written.
+	kind, rows string
+}
+
+// fieldPlace says where a struct was described. The spec of a kind has no path.
+type fieldPlace struct{ kind, path string }
+
+func newFieldWriter(t *testing.T) *fieldWriter {
+	return &fieldWriter{t: t, described: map[reflect.Type]fieldPlace{}}
+}
+
+func (w *fieldWriter) table(kind string, of reflect.Type) string {
+	w.kind = kind
+	w.rows = ""
+	w.described[of] = fieldPlace{kind: kind}
 	w.walk(of, "")
 	return manual.Header("field", "meaning") + w.rows
 }
 
-type fieldWriter struct {
-	t    *testing.T
-	rows string
-	// described has the path at which each struct was first described.
-	described map[reflect.Type]string
+// reference returns the sentence that stands for the fields at a place.
+func (w *fieldWriter) reference(to fieldPlace) string {
+	kind := "[" + to.kind + "](#" + strings.ToLower(to.kind) + ")"
+	switch {
+	case to.kind == w.kind:
+		return "It has the fields of `" + to.path + "`."
+	case to.path == "":
+		return "Its fields are under " + kind + "."
+	}
+	return "Its fields are under `" + to.path + "` of " + kind + "."
 }
 
 func (w *fieldWriter) walk(of reflect.Type, prefix string) {
@@ -76,14 +112,14 @@ func (w *fieldWriter) walk(of reflect.Type, prefix string) {
 			w.walk(inner, prefix)
 			continue
 		}
-		if !f.IsExported() || jsonName(f) == "-" {
+		if !f.IsExported() || jsonName(f) == "-" || isCommonToReferences(of, f) {
 			continue
 		}
 		path := prefix + jsonName(f)
 		text := meaning(f.Name, comments[f.Name], typeMarkers(w.t, inner))
 		nested := hasFields(inner)
 		if first, seen := w.described[inner]; seen && nested {
-			text += " It has the fields of `" + first + "`."
+			text += " " + w.reference(first)
 			nested = false
 		}
 		switch {
@@ -96,10 +132,17 @@ func (w *fieldWriter) walk(of reflect.Type, prefix string) {
 			path += "[]"
 		}
 		if nested {
-			w.described[inner] = path
+			w.described[inner] = fieldPlace{w.kind, path}
 			w.walk(inner, path+".")
 		}
 	}
+}
+
+// isCommonToReferences reports whether a field is the group or the name in a reference to another object. The page
+// explains those once.
+func isCommonToReferences(of reflect.Type, f reflect.StructField) bool {
+	_, isReference := of.FieldByName("Group")
+	return isReference && (f.Name == "Group" || f.Name == "Name")
 }
 
 // fieldComments returns the comments of a struct's fields, by their Go names.

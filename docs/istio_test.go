@@ -8,25 +8,32 @@ import (
 	"github.com/federator/federator/test/support/manual"
 )
 
+// The page has no advice for a field that is not converted, because the converter's warning gives it.
 func TestTheReferenceOfIstiosFieldsIsCurrent(t *testing.T) {
 	for _, kind := range istio.Kinds() {
-		table := manual.Header("in", "field", "result")
+		text := manual.Header("field", "result")
+		var notConverted, notNeeded []string
 		for _, row := range kind.Rows {
-			result := row.Becomes
+			prefix := "`"
+			if row.Under != "" {
+				prefix += row.Under + "."
+			}
+			fields := prefix + strings.ReplaceAll(row.Fields, " ", "`, `") + "`"
 			switch {
 			case row.NoEffect:
-				result = "Not needed."
+				notNeeded = append(notNeeded, fields)
 			case row.Becomes == "":
-				result = "**Not converted:** " + row.Advice + "."
-			case row.Advice != "":
-				result += " " + manual.Sentence(row.Advice)
+				notConverted = append(notConverted, fields)
+			default:
+				text += manual.Row(fields, row.Becomes+" "+manual.Sentence(row.Advice))
 			}
-			under := ""
-			if row.Under != "" {
-				under = "`" + row.Under + "`"
-			}
-			table += manual.Row(under, "`"+strings.ReplaceAll(row.Fields, " ", "`, `")+"`", result)
 		}
-		manual.Generated(t, "reference/conversion.md", kind.Name, table, *update)
+		if len(notConverted) > 0 {
+			text += manual.Row(strings.Join(notConverted, "; "), "**Not converted.**")
+		}
+		if len(notNeeded) > 0 {
+			text += manual.Row(strings.Join(notNeeded, "; "), "Not needed.")
+		}
+		manual.Generated(t, "reference/conversion.md", kind.Name, text, *update)
 	}
 }

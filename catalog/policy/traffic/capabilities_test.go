@@ -8,17 +8,32 @@ import (
 )
 
 func TestTheManualHasTheTableOfCapabilities(t *testing.T) {
-	var table strings.Builder
-	table.WriteString("| feature | Envoy | gRPC Go | gRPC Java | gRPC C-core | gRPC Node | DNS, kube-proxy, TCP | in a gRPC client without it |\n|---|---|---|---|---|---|---|---|\n")
+	names := map[Client]string{}
+	for i, name := range []string{"Envoy", "Go", "Java", "C-core", "Node", "DNS, kube-proxy and TCP"} {
+		names[Envoy<<i] = name
+	}
+	var rows []string // the last two cells of each row
+	features := map[string][]string{}
 	for _, c := range Capabilities() {
-		fmt.Fprintf(&table, "| %s |", c.Feature)
+		var clients []string
 		for client := Envoy; client <= ConnectionLevel; client <<= 1 {
-			table.WriteString(map[bool]string{true: " yes |", false: " no |"}[Supports(client, c.Feature)])
+			if Supports(client, c.Feature) {
+				clients = append(clients, names[client])
+			}
 		}
 		if c.Otherwise == "" && !Supports(GRPC, c.Feature) {
 			c.Otherwise = "the setting is ignored"
 		}
-		fmt.Fprintf(&table, " %s |\n", c.Otherwise)
+		row := fmt.Sprintf("%s | %s |", strings.Join(clients, ", "), c.Otherwise)
+		if features[row] == nil {
+			rows = append(rows, row)
+		}
+		features[row] = append(features[row], fmt.Sprint(c.Feature))
+	}
+	var table strings.Builder
+	table.WriteString("| features | clients that have them | in a gRPC client without them |\n|---|---|---|\n")
+	for _, row := range rows {
+		fmt.Fprintf(&table, "| %s | %s\n", strings.Join(features[row], "; "), row)
 	}
 	page, err := os.ReadFile("../../../docs/reference/routes.md")
 	if err != nil {

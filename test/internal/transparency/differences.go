@@ -30,7 +30,7 @@ const (
 type difference struct {
 	// It applies to the paths that have the trait on, and not the trait unless.
 	on, unless Traits
-	// what and why are the cells of its row in the manual.
+	// what is its row in the manual, which links here for why.
 	what, why string
 	// changes is a regular expression for the changes that it allows in every case, each written as
 	// "ASPECT: DIRECT VALUE => VALUE THROUGH THE PATH".

@@ -27,12 +27,12 @@ func TestTheManualPrintsTheListOfDifferences(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := "| path | difference | reason |\n|---|---|---|\n"
+	table := "| path | difference |\n|---|---|\n"
 	for _, d := range differences() {
 		if pathNames(d) == "" {
 			t.Errorf("pathNames has no name for the paths of %q", d.what)
 		}
-		table += fmt.Sprintf("| %s | %s | %s |\n", pathNames(d), d.what, d.why)
+		table += fmt.Sprintf("| %s | %s |\n", pathNames(d), d.what)
 	}
 	if !strings.Contains(string(page), "\n\n"+table+"\n") {
 		t.Errorf("expected docs/reference/proxies.md to have this table:\n%s", table)
