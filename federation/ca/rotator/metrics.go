@@ -15,8 +15,8 @@ func (r *Rotator) Metrics() prometheus.Collector {
 		"Time until each certificate in this replica's chain expires: leaf, intermediate and root.", []string{"level"}, nil)
 	keys := prometheus.NewDesc("federator_ca_keys", "Keys of the federation's CAs in each phase.", []string{"level", "phase"}, nil)
 	waits := prometheus.NewDesc("federator_ca_waiting",
-		"What rotations are waiting for, by reason: silent, outdated, behind, files, caches, unsigned, "+
-			"paused, window or crowded.", []string{"level", "region", "reason"}, nil)
+		"What rotations are waiting for, by reason: silent, behind, files, caches, unsigned, "+
+			"paused, window, clock or crowded.", []string{"level", "region", "reason"}, nil)
 	return scrape.Descs{left, keys, waits}.Collector(func(out chan<- prometheus.Metric) {
 		chain, _ := identity.ParseCertificates(r.Certs.Source.Chain())
 		for i, c := range chain {

@@ -8,9 +8,9 @@ import (
 
 func egressFlags(f *pflag.FlagSet, wanted *gateway.Installation) {
 	f.BoolVar(&wanted.Enabled, "egress-gateway", false, "run the Envoys through which the calls to external services can leave")
-	f.IntVar(&wanted.Replicas, "egress-replicas", 0, "the number of those Envoys (default: 2)")
+	f.IntVar(&wanted.Replicas, "egress-replicas", 0, "the number of the egress gateway's Envoys (default: 2)")
 	f.StringVar(&wanted.NodeSelector, "egress-node-selector", "", "KEY=VALUE[,KEY=VALUE]: the labels of the nodes that have the exit addresses")
-	f.StringVar(&wanted.EnvoyImage, "egress-envoy-image", "", "their image, Envoy 1.40 or later (default: Envoy's official image)")
+	f.StringVar(&wanted.EnvoyImage, "egress-envoy-image", "", "the image of the egress gateway's Envoy, release 1.40 or later (default: Envoy's official image)")
 }
 
 // withInstalledEgress fills in the installed value of each omitted flag, so that running install again keeps the settings.

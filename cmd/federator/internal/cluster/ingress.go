@@ -11,7 +11,7 @@ func ingressFlags(f *pflag.FlagSet, wanted *ingress.Installation) {
 	f.BoolVar(&wanted.Enabled, "ingress", false,
 		"run the Gateways of the class federator, with a controller that may read Secrets and create Deployments")
 	f.StringVar(&wanted.EnvoyImage, "ingress-envoy-image", "",
-		"the image of those Gateways' Envoy, release 1.40 or later (default: Envoy's official image)")
+		"the image of the ingress gateways' Envoy, release 1.40 or later (default: Envoy's official image)")
 }
 
 // withInstalledIngress fills in the installed value of each omitted flag, so that running install again keeps the settings.
