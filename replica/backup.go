@@ -16,8 +16,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/addresses"
 	"github.com/federator/federator/federation/ca/keystore"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/regionpb"
@@ -92,7 +95,7 @@ func (r *Replica) keysFromVoter() (sealed []byte, recipients []string, err error
 	return answer.GetSealedKeys(), []string{answer.GetRecoveryRecipient()}, nil
 }
 
-// recoveryServer serves the public recovery key, and the encrypted keys for a backup that a standby writes.
+// recoveryServer serves the public recovery key, the encrypted keys for a backup that a standby writes, and "region locate".
 type recoveryServer struct {
 	regionpb.UnimplementedRecoveryServer
 	r *Replica
@@ -121,6 +124,25 @@ func (s *recoveryServer) SealKeys(ctx context.Context, _ *regionpb.SealKeysReque
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	return &regionpb.SealKeysResponse{SealedKeys: sealed, RecoveryRecipient: recipients[0]}, nil
+}
+
+// Locate introduces a restored replica to a region that its backup lacks. One of the two must be the authority region, because only
+// that can register a region, issue an epoch or certify an old CA again. All other regions then learn the addresses from it.
+func (s *recoveryServer) Locate(ctx context.Context, req *regionpb.LocateRequest) (*regionpb.LocateResponse, error) {
+	if err := addresses.ValidateHostPort("peer address", req.GetAddress()); err != nil {
+		return nil, apierror.Invalid("%v", err)
+	}
+	found, err := s.r.certs.Meet(ctx, catalog.Replica{PeerAddress: req.GetAddress()})
+	switch self, authority := s.r.info.Replica.Region, s.r.certs.Plan().Authority; {
+	case err != nil:
+		return nil, apierror.Unmet("NO_REPLICA", "no replica of this federation answers at %s: %v", req.GetAddress(), err)
+	case found.Region == self:
+		return nil, apierror.Invalid("%s is replica %s of this region; pass the peer address of a replica of another region", req.GetAddress(), found.Name)
+	case authority != self && authority != found.Region:
+		return nil, apierror.Unmet("AUTHORITY", "found region %s, but this region also needs the authority region %s; pass the peer address "+
+			"of one of its replicas. Only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY", found.Region, authority)
+	}
+	return &regionpb.LocateResponse{Region: found.Region, Replica: found.Name}, nil
 }
 
 // VerifyBackup reads a whole backup, and returns an error if it cannot be restored on a new machine. It changes nothing.

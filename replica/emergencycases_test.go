@@ -233,6 +233,27 @@ func TestEmergencyCases(t *testing.T) {
 			f.wait(10 * time.Second)
 			f.restore(f.regions[1], atOldAddress)
 		}},
+		{"the authority region is lost before the second region has reported to it", []int{1}, func(f *simFederation) {
+			must.OK(f.t, f.joinRegion(f.node(1, 1)))
+			f.loseRegion(f.regions[0])
+		}},
+		{"a region is restored under a new name, and no region of its backup is left", []int{1, 1}, func(f *simFederation) {
+			f.restoreAmongStrangers(atOldAddress)
+		}},
+		{"a region is restored at a new address, and no region of its backup is left", []int{1, 1}, func(f *simFederation) {
+			f.restoreAmongStrangers(atNewAddress)
+		}},
+		{"the authority region is restored at a new address, from before the second region", []int{1}, func(f *simFederation) {
+			f.takeBackup(f.node(1, 1))
+			must.OK(f.t, f.joinRegion(f.node(1, 1)))
+			f.wait(10 * time.Second)
+			f.restore(f.regions[0], atNewAddress)
+			f.wait(time.Minute)
+			f.awaitAgreement()
+			if record := f.node(1, 1).region.Record("r2"); record == nil || record.Removed {
+				f.t.Error("r2 is no member")
+			}
+		}},
 		{"a region that knows of its removal only from the trust list tries to take over", []int{1, 1, 1}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)
@@ -553,6 +574,15 @@ func (f *simFederation) taintIntermediate(n *simNode, region, absent string) {
 		return err
 	})
 	must.OK(f.t, err)
+}
+
+// restoreAmongStrangers restores r2 from a backup that knows only r1, which is lost. r3 has joined in between.
+func (f *simFederation) restoreAmongStrangers(newAddress bool) {
+	f.takeBackup(f.node(2, 1))
+	must.OK(f.t, f.joinRegion(f.node(2, 1)))
+	f.wait(10 * time.Second)
+	f.loseRegion(f.regions[0])
+	f.restore(f.regions[1], newAddress)
 }
 
 // TestLostCluster plays the loss of one cluster of r1, which has three replicas. loseCluster requires the failover.

@@ -293,10 +293,7 @@ func emergencyActions() []emergencyAction {
 		{"rotate CA", emergencyCommand, 2, func(e emergency) { _ = e.rotateCA(e.atAuthority(), choose(e.Choice, e.n.home.name, "")) }},
 		{"revoke", emergencyCommand, 1, func(e emergency) { _ = e.revoke(e.n) }},
 		{"join", emergencyCommand, 2, func(e emergency) { e.reachIf(regionJoined, e.joinRegion(e.n)) }},
-		{"restore", emergencyCommand, 1, func(e emergency) {
-			e.restore(e.n.home, !e.ledger.moved) // at most once at a new address, because regions cannot find each other if all move
-			e.ledger.moved = true
-		}},
+		{"restore", emergencyCommand, 1, func(e emergency) { e.restore(e.n.home, e.Choice%3 != 0) }},
 		{"recover", emergencyCommand, 1, func(e emergency) { e.recoverRegion(e.n) }},
 		{"resume snapshot", emergencyCommand, 1, func(e emergency) {
 			if saved := e.n.home.diskCopy; saved != nil && saved.of.Replica != nil {

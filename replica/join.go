@@ -12,6 +12,8 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/addresses"
 	"github.com/federator/federator/federation/ca/keystore"
+	"github.com/federator/federator/federation/ca/rotation"
+	"github.com/federator/federator/federation/ca/rotator"
 	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -142,6 +144,11 @@ func storeAdmission(a *enroll.Result, replica catalog.Replica, keys datadir.Keys
 	secrets, err := keystore.ForRegion(ca, replica.Recipient, a.SealedKeyring)
 	if err != nil {
 		return nil, err
+	}
+	// An error leaves no plan, and so no spare root. The region then gets that with the answer to its first report.
+	lineage, _ := identity.ReadLineage(a.Lineage)
+	if plan, err := rotation.Read(lineage); err == nil {
+		secrets.Secrets = append(secrets.Secrets, rotator.SpareSecrets(plan, a.SealedSpares)...)
 	}
 	return &datadir.Founding{
 		Found: state.Found{TrustDomain: a.TrustDomain, Region: replica.Region, Epoch: a.Epoch,

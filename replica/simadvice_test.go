@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/api/regionpb"
 	"github.com/federator/federator/replica/operator"
 )
 
@@ -19,7 +21,10 @@ import (
 
 // repairCommand matches the commands that repair a federation, with their arguments.
 var repairCommand = regexp.MustCompile(
-	`federator (ca takeover|ca rotate \w+|keyring rotate|region recover|region delete r\d+|leave n\d+)((?: --[a-z-]+(?: r\d+| [A-Z-]+)?)*)`)
+	`federator (ca takeover|ca rotate \w+|keyring rotate|region recover|region locate (?:[\d.]+:\d+|HOST:PORT)|region delete r\d+|leave n\d+)((?: --[a-z-]+(?: r\d+| [A-Z-]+)?)*)`)
+
+// restoredRegions matches the regions in which "region locate" is to be run.
+var restoredRegions = regexp.MustCompile(`If (r\d+(?: or r\d+)*) was restored`)
 
 // prescription is a command that a replica has printed.
 type prescription struct {
@@ -59,11 +64,37 @@ func (f *simFederation) prescriptions(n *simNode, text string) (out []prescripti
 		if strings.Contains(before, "in the authority region") {
 			p.at = f.regionNamed(n.certs.Plan().Authority).leader()
 		}
+		if p.is("region locate") {
+			p = f.completeLocate(p, text)
+		}
 		if p.at != nil && f.applies(p) {
 			out = append(out, p)
 		}
 	}
 	return out
+}
+
+// completeLocate fills in what the advice for "region locate" leaves to the operator: the replica that was restored at a new address, or
+// the address of a region that a restored replica does not know. p.at is nil if there is none.
+func (f *simFederation) completeLocate(p prescription, text string) prescription {
+	restored := p.at
+	p.at = nil
+	if named := restoredRegions.FindStringSubmatch(text); named != nil {
+		for name := range strings.SplitSeq(named[1], " or ") {
+			if region := f.regionNamed(name); region.moved && !region.hasTaintedBackup {
+				p.at = cmp.Or(region.running()...)
+			}
+		}
+		return p
+	}
+	for _, other := range f.running() {
+		isKnown := slices.ContainsFunc(restored.members.Of(other.home.name), func(r catalog.Replica) bool { return r.PeerAddress == other.place.PeerAddress })
+		if other.home != restored.home && !isKnown && !other.certs.IsRevoked() && (p.at == nil || other.authority.IsOurs()) {
+			p.at = restored
+			p.words[len(p.words)-1] = other.place.PeerAddress
+		}
+	}
+	return p
 }
 
 func (f *simFederation) regionNamed(name string) *simRegion {
@@ -91,6 +122,8 @@ func (f *simFederation) applies(p prescription) bool {
 		})
 	case p.is("leave"):
 		return p.at.home.leader() != nil && p.at.home.node(p.lastWord()) == nil
+	case p.is("region locate"):
+		return true // completeLocate has decided
 	case p.is("region recover"):
 		return p.at.home.lostQuorum
 	case p.is("region") && p.lastWord() == p.at.home.name:
@@ -196,6 +229,12 @@ func (f *simFederation) runPrescription(p prescription) error {
 		f.reach(recoveryPrescribed)
 		f.recoverRegion(n)
 		return nil
+	case p.is("region locate"):
+		_, err := f.command(n, p.String(), func(ctx context.Context, _ *operator.Server) error {
+			_, err := (&recoveryServer{r: n.Replica}).Locate(ctx, &regionpb.LocateRequest{Address: p.lastWord()})
+			return err
+		})
+		return err
 	case p.is("region") && p.lastWord() == n.home.name: // the advice is to stop it, after which the others report its loss
 		f.loseRegion(n.home)
 		return nil

@@ -42,8 +42,6 @@ type simLedger struct {
 	copyPutBack bool
 	// keepsBackups makes a restore use a backup from before a change of the keys or of the authority region.
 	keepsBackups bool
-	// moved is set once a restore has been drawn.
-	moved bool
 	// keysChanged is set once a command has changed who trusts whom.
 	keysChanged bool
 	// mayOverrule lets a takeover undo a removal or revocation, if check reports that. See docs/operate/authority.md for when it does.
@@ -487,10 +485,8 @@ func (f *simFederation) restore(region *simRegion, newAddress bool) {
 		n.addr = former.addr
 		n.place.PeerAddress = former.place.PeerAddress
 		n.place.GossipAddress = former.place.GossipAddress
-		if slices.ContainsFunc(f.regions, func(other *simRegion) bool { return other != region && other.rewinds > 0 }) {
-			n.place.Name = former.place.Name // as the runbook says for a backup that may not know where the others are
-		}
 	}
+	region.moved = region.moved || newAddress
 	f.logf("command at %s: restore at %s", n, n.addr)
 	archive := must.Get(os.Open(region.backup.path))
 	defer archive.Close()

@@ -70,6 +70,8 @@ type simRegion struct {
 	diskCopy *simCopy
 	// rewinds counts how often the region's data was replaced with older data.
 	rewinds int
+	// moved is set once it was restored at a new address.
+	moved bool
 	// lost is set once all its machines are destroyed, and lostQuorum while most of them are.
 	lost, lostQuorum bool
 	// hasTaintedBackup is set if the CA in its backup was tainted, so that the other regions reject a region from it.

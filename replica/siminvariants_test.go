@@ -355,15 +355,26 @@ func (f *simFederation) lostWrite(authority *simNode, members []*simRegion, repo
 		}
 	}
 	for _, w := range f.ledger.writes {
-		if key := w.object.ObjectKey; !mayBeLost[key] && reports.has(w.region, "write-lost", key.String()) {
+		key := w.object.ObjectKey
+		isFalse := func(p *pb.Problem) bool {
+			// After ten minutes without an answer, a region assumes the loss, and says that it could not ask.
+			isAssumed := f.healed.Sub(f.began) > 10*time.Minute && strings.Contains(p.GetFound(), "be asked whether")
+			return p.GetCode() == "write-lost" && p.GetSubject() == key.String() && !mayBeLost[key] && !isAssumed
+		}
+		if slices.ContainsFunc(reports[w.region], isFalse) {
 			return fmt.Errorf("check in %s reports a lost write of %s, but none was lost", w.region.name, key)
 		}
 	}
 	return nil
 }
 
-// endedByRemoval reports whether an object is an evacuation or a maintenance that the removal of its region deletes on purpose.
+// endedByRemoval reports whether an object is an evacuation or a maintenance that the removal of its region or its cluster deletes on purpose.
 func (f *simFederation) endedByRemoval(o *catalog.Object) bool {
+	for _, region := range f.regions {
+		if slices.ContainsFunc(region.clusters, func(c *simCluster) bool { return c.deletions > 0 && objects.OfCluster(c.name)(o) }) {
+			return true
+		}
+	}
 	return slices.ContainsFunc(f.ledger.removals, func(r regionRemoval) bool {
 		region := &catalog.Region{Name: r.removed.name}
 		for _, c := range r.removed.clusters {

@@ -63,6 +63,8 @@ type Result struct {
 	Directory []catalog.Replica
 	// SealedKeyring is the gossip keyring, sealed to the replica's recipient.
 	SealedKeyring []byte
+	// SealedSpares are the keys of the spare roots, sealed to the recovery key, if Founding is set. They are not verified yet.
+	SealedSpares [][]byte
 	// Protocol is the state-machine version that the region runs at.
 	Protocol int
 	// Network is the region's network. It is empty for the default network.

@@ -54,7 +54,11 @@ func (p *serverVerifier) verifyHandshake(s tls.ConnectionState) error {
 		server, err = identity.Pins{TrustDomain: p.pins.TrustDomain, Roots: identity.KeyIDs(s.PeerCertificates[2:])}.VerifyPeer(s)
 	}
 	if err == nil {
-		err = identity.AllowRegion(p.pins.TrustDomain, p.region)(server.ID)
+		region := p.region
+		if p.acceptAnyRoot {
+			region = cmp.Or(region, server.ID.Region)
+		}
+		err = identity.AllowRegion(p.pins.TrustDomain, region)(server.ID)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", cmp.Or(p.mismatchErr, ErrWrongPin), cmp.Or(p.pinErr, err))

@@ -23,17 +23,27 @@ func (j *Joiner) TrustList(ctx context.Context, address, region string, pins ide
 	return resp.GetTrustList(), nil
 }
 
+// Claims are what a server says of itself. None of it is verified.
+type Claims struct {
+	Server        identity.ID
+	List, Lineage []byte
+}
+
 // Trust fetches the signed trust list and lineage without verifying the server, because the
 // caller may have missed so many rotations that it knows no current root. The caller must
-// verify both.
-func (j *Joiner) Trust(ctx context.Context, address, trustDomain, region string) (list, lineage []byte, err error) {
-	client, done, err := j.connect(ctx, address, j.anyRoot(trustDomain, region))
+// verify both. An empty region accepts a replica of any.
+func (j *Joiner) Trust(ctx context.Context, address, trustDomain, region string) (Claims, error) {
+	verifier := j.anyRoot(trustDomain, region)
+	client, done, err := j.connect(ctx, address, verifier)
 	if err != nil {
-		return nil, nil, err
+		return Claims{}, err
 	}
 	defer done()
 	resp, err := client.Hello(ctx, &pb.HelloRequest{Follows: true}) // Follows requests the lineage of the roots
-	return resp.GetTrustList(), resp.GetLineage(), FromStatus(err)
+	if err != nil {
+		return Claims{}, FromStatus(err)
+	}
+	return Claims{Server: verifier.server.ID, List: resp.GetTrustList(), Lineage: resp.GetLineage()}, nil
 }
 
 // Report sends a signed report to a replica without verifying the server, and returns that

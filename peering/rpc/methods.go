@@ -124,6 +124,7 @@ var methods = map[string]need{
 	regionpb.Leadership_HandOver_FullMethodName:   sibling,
 	regionpb.Recovery_GetRecipient_FullMethodName: viewer,
 	regionpb.Recovery_SealKeys_FullMethodName:     sibling,
+	regionpb.Recovery_Locate_FullMethodName:       admin,
 	regionpb.Copies_ListRegistered_FullMethodName: replica,
 
 	evacuationpb.Evacuations_List_FullMethodName:         viewer,

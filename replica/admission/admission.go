@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -246,6 +247,11 @@ func (a *Admission) createRegion(ctx context.Context, j enroll.Admission) (*pb.E
 	out.Founding = true // the replica is the first of its region, and signs its own certificate with the new CA
 	out.Epoch = answer.GetRegion().GetEpoch()
 	out.Intermediate, out.TrustList = answer.GetIntermediate(), answer.GetTrustList()
+	for _, secret := range a.Region.Secrets() {
+		if strings.HasPrefix(secret.Name, keystore.SecretSpare) {
+			out.SealedSpares = append(out.SealedSpares, secret.Blob)
+		}
+	}
 	a.describeNetwork(j.Replica, out)
 	return out, nil
 }

@@ -35,7 +35,8 @@ func (v *View) checkTrust() []feature.Problem {
 		p.Action = "read the agent's log to see why it rejected the newer list"
 	case !slices.ContainsFunc(v.Trust.Intermediates, func(i identity.ListedIntermediate) bool { return i.Region == v.Self.Region }):
 		p.Expected, p.Found = "the trust list contains this region's CA", "the CA is not listed, so other regions reject this region's replicas"
-		p.Action = "run federator status to see whether the region is a member; the authority region adds the CA to the list when the region registers it"
+		p.Action = "wait a minute, because the authority region lists a CA when it registers the region. If this lasts, it was restored or has " +
+			"taken over without knowing this region, which then counts as removed; " + v.rejoinRemedy()
 		if slices.ContainsFunc(v.Trust.Revoked, revokesRegion) {
 			p.Code, p.Subject = codeRegionRemoved, v.regionSubject()
 			p.Expected, p.Found = "a member of the federation", "the trust list revokes its CA, because the region was removed"

@@ -75,8 +75,9 @@ func (v *View) checkReach() []feature.Problem {
 			p.Severity = warning
 		case catalog.ControlPlaneLost:
 			p.Found += v.failingProbes(r.Name)
+			p.Action += v.locateAdvice(r)
 		case catalog.Out:
-			p.Action += removalAdvice(r)
+			p.Action += v.locateAdvice(r) + removalAdvice(r)
 		}
 		if v.awaitsStream(r) {
 			p.Expected = "heartbeats and a replication stream"
@@ -92,9 +93,20 @@ func (v *View) checkReach() []feature.Problem {
 	return out
 }
 
+// locateAdvice returns the sentence that says how to find some unreachable regions after a restore.
+func (v *View) locateAdvice(lost ...*RegionView) string {
+	contact := v.Self.PeerAddress // of the authority region, unless that is unreachable too
+	for _, m := range v.Members {
+		if r := v.region(m.Replica.Region); r != nil && r.Authority && m.Liveness == "alive" {
+			contact = m.PeerAddress
+		}
+	}
+	return ". If " + strings.Join(namesOf(lost), " or ") + " was restored at a new address, run in that region: federator region locate " + contact
+}
+
 // removalAdvice returns the sentence that says how to go on without some unreachable regions.
 func removalAdvice(lost ...*RegionView) string {
-	var names, commands []string
+	var commands []string
 	if slices.ContainsFunc(lost, func(r *RegionView) bool { return r.Authority || r.designated }) { // such a region cannot be removed
 		commands = append(commands, "federator ca takeover --key-file RECOVERY-KEY")
 	}
@@ -103,10 +115,16 @@ func removalAdvice(lost ...*RegionView) string {
 		verb, force = " are", " --force"
 	}
 	for _, r := range lost {
-		names = append(names, r.Name)
 		commands = append(commands, "federator region delete "+r.Name+force)
 	}
-	return ". Only if " + strings.Join(names, " and ") + verb + " permanently lost, run " + strings.Join(commands, ", and then ")
+	return ". Only if " + strings.Join(namesOf(lost), " and ") + verb + " permanently lost, run " + strings.Join(commands, ", and then ")
+}
+
+func namesOf(regions []*RegionView) (names []string) {
+	for _, r := range regions {
+		names = append(names, r.Name)
+	}
+	return names
 }
 
 // startNewRegion precedes the advice for a region without data. A region is a member before its first replica has started.
@@ -128,7 +146,7 @@ func (v *View) isolatedProblem() feature.Problem {
 	}
 	others := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() })
 	if len(others) > 0 && len(others) < minSplit {
-		p.Action += removalAdvice(others...)
+		p.Action += v.locateAdvice(others...) + removalAdvice(others...)
 	}
 	switch {
 	case slices.ContainsFunc(others, v.isReturning):

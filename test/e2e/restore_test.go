@@ -4,8 +4,10 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,6 +31,38 @@ func TestTheAuthorityRegionIsRestoredFromABackupOnANewMachine(t *testing.T) {
 	again := restored(f, west, east)
 	f.Join(again, "south", "south-0") // it still founds regions
 	f.Join(east, "north", "north-0")
+}
+
+// The backup of west is older than east, and west returns at a new address. So neither region knows where the other is.
+func TestARestoredRegionLocatesOneThatItsBackupLacks(t *testing.T) {
+	f := newFleet(t)
+	west := f.Init("west")
+	backup := filepath.Join(f.Dir, "backup")
+	west.CLI("backup", backup).OK(f)
+	east := f.Join(west, "east", "east-0")
+	endpoints := f.Endpoints(1)
+	f.Pipe(fleet.ServicesFile("shop/web", endpoints...), "apply", "-f", "-", "--socket", east.Sock).OK(f)
+	f.AnswersAll(15*time.Second, f.Replicas(""), "shop/web", "east", endpoints...)
+	west.Kill()
+
+	again := f.Place("west", "west-new")
+	f.Run(append([]string{"restore", backup, "--key-file", filepath.Join(f.Dir, "recovery.key")}, again.Placing()...)...).OK(f)
+	again.Start()
+	again.Ready()
+	await.Until(f, 20*time.Second, "check in east to print the command", func() error {
+		if out := east.CLI("check").Out; !strings.Contains(strings.Join(strings.Fields(out), " "), "federator region locate "+east.Peer) {
+			return errors.New(out)
+		}
+		return nil
+	})
+	again.CLI("region", "locate", "east-0").Fails(f, 2, "expected HOST:PORT")
+	again.CLI("region", "locate", west.Peer).Fails(f, 1, "no replica of this federation answers")
+	again.CLI("region", "locate", again.Peer).Fails(f, 2, "of this region")
+	stranger := quickFleet(t).Init("north")
+	again.CLI("region", "locate", stranger.Peer).Fails(f, 1, "no replica of this federation answers")
+	again.CLI("region", "locate", east.Peer).OK(f)
+	f.AnswersAll(30*time.Second, []*fleet.Replica{again}, "shop/web", "east", endpoints...)
+	await.Until(f, 20*time.Second, "east to follow the new epoch", func() error { return newer(east, "west", 1) })
 }
 
 // restored backs the region of lost up, loses all of it, and restores it on a

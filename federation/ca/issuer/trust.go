@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/kinds/bundle"
 	"github.com/federator/federator/peering/enroll"
+	"github.com/federator/federator/peering/port"
 )
 
 // LearnTrust applies a signed trust list from any source. Only its signature is checked.
@@ -175,22 +176,40 @@ func (c *Issuer) AskTrust(ctx context.Context, region string) {
 
 // ExchangeTrust is like [Issuer.AskTrust], for one replica.
 func (c *Issuer) ExchangeTrust(ctx context.Context, with catalog.Replica) {
+	if _, err := c.Meet(ctx, with); err != nil {
+		c.Log.Debug("could not exchange the trust list", "peer", with.Region, "error", err)
+	}
+}
+
+// Meet exchanges the trust list and the lineage with the replica at the peer address of with, and returns which replica that is.
+// The name and the region of with may be empty. If the replica has another name, as after a restore, it becomes known under that.
+func (c *Issuer) Meet(ctx context.Context, with catalog.Replica) (catalog.Replica, error) {
 	ctx, cancel := context.WithTimeout(sockets.With(ctx, c.Peers.Network), 3*time.Second)
 	defer cancel()
 	joiner := &enroll.Joiner{Now: time.Now}
 	address := cmp.Or(c.Members.InnerAddress(with.Region, with.Name), with.PeerAddress)
-	list, lineage, err := joiner.Trust(ctx, address, c.Members.TrustDomain, with.Region)
+	claims, err := joiner.Trust(ctx, address, c.Members.TrustDomain, with.Region)
 	if err != nil {
-		c.Log.Debug("could not fetch the trust list", "peer", with.Region, "error", err)
-		return
+		return with, err
 	}
-	c.Learn(&pb.SignedTrust{List: list, Lineage: lineage})
+	c.Learn(&pb.SignedTrust{List: claims.List, Lineage: claims.Lineage})
 	// Send the newer versions too. The other replica may be unable to ask for them, for example after this one was restored on a
 	// new machine.
-	if !bytes.Equal(list, c.Verifier.Signed()) || !bytes.Equal(lineage, c.Verifier.SignedLineage()) {
+	if !bytes.Equal(claims.List, c.Verifier.Signed()) || !bytes.Equal(claims.Lineage, c.Verifier.SignedLineage()) {
 		everything := c.TrustFor(&pb.SignedTrust{})
 		_, _ = joiner.Report(ctx, address, c.Members.TrustDomain, with.Region, &pb.ReportRequest{Trust: everything})
 	}
+	if claims.Server.Name == with.Name || claims.Server.Region == c.Members.Self.Region {
+		return catalog.Replica{Name: claims.Server.Name, Region: claims.Server.Region}, nil
+	}
+	conn, err := c.Peers.Dialer.Dial(ctx, port.GRPC, address, identity.AllowID(claims.Server)) // verifies the claim
+	if err != nil {
+		return with, err
+	}
+	_ = conn.Close()
+	found := catalog.Replica{Name: claims.Server.Name, Region: claims.Server.Region, PeerAddress: address, GossipAddress: with.GossipAddress}
+	c.Members.Heard(found)
+	return found, nil
 }
 
 // IsRevoked reports whether this replica's region was removed: the trust list has a revocation for the region, and lists none of

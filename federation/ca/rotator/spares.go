@@ -31,14 +31,23 @@ func (r *Rotator) spare(k *rotation.Key) []byte {
 	return nil
 }
 
-// storeSpares stores the offered spare keys that the signed plan lists.
+// SpareSecrets returns the secrets for those of the offered spare keys that the signed plan lists.
+func SpareSecrets(plan *rotation.Plan, offered [][]byte) (writes []state.SecretWrite) {
+	for _, k := range plan.Spare.Listed() {
+		if i := slices.IndexFunc(offered, func(sealed []byte) bool { return bytes.Equal(digest(sealed), k.Sealed) }); i >= 0 {
+			writes = append(writes, state.SecretWrite{Name: spareName(k.ID), Blob: offered[i], Recipients: toRecoveryKey})
+		}
+	}
+	return writes
+}
+
+// storeSpares stores the offered spare keys that this region lacks.
 func (r *Rotator) storeSpares(ctx context.Context, offered [][]byte) error {
 	var writes []state.SecretWrite
-	for _, k := range r.Certs.Plan().Spare.Listed() {
-		i := slices.IndexFunc(offered, func(sealed []byte) bool { return bytes.Equal(digest(sealed), k.Sealed) })
-		if i >= 0 && r.spare(k) == nil {
-			name := spareName(k.ID)
-			writes = append(writes, state.SecretWrite{Name: name, Blob: offered[i], Recipients: toRecoveryKey, Expect: r.secret(name).Generation})
+	for _, w := range SpareSecrets(r.Certs.Plan(), offered) {
+		if stored := r.secret(w.Name); !bytes.Equal(stored.Blob, w.Blob) {
+			w.Expect = stored.Generation
+			writes = append(writes, w)
 		}
 	}
 	return r.putSecrets(ctx, writes...)

@@ -63,8 +63,9 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 
 // inheritedRegistry returns the registry with which a takeover begins. That is normally the copy of the former authority region's.
 //
-// A restored region has no such copy if that region is lost, or has handed its role over since the backup. It then derives the members
-// from the signed plan. Before it publishes them, it takes the newer records of the regions that answer; see [registry.Registry.RenewEpoch].
+// A restored or new region has no such copy if that region is lost, or has handed its role over since the backup. It then derives the
+// members from the signed plan. Before it publishes them, it takes the newer records of the regions that answer; see
+// [registry.Registry.RenewEpoch].
 func (r *Rotator) inheritedRegistry(rev *revision) []*catalog.Region {
 	regions, self := r.Members.Registry(), r.Members.Self.Region
 	if slices.ContainsFunc(regions, func(region *catalog.Region) bool { return region.Name == self }) {
@@ -72,28 +73,36 @@ func (r *Rotator) inheritedRegistry(rev *revision) []*catalog.Region {
 	}
 	regions = nil
 	for _, history := range rev.plan.Regions {
-		ca := history.Active()
-		region := &catalog.Region{
-			Name:         history.Region,
-			Epoch:        max(history.Epoch, r.Members.Catalog.Version(history.Region).Epoch),
-			Founder:      ca.ID.String(), // the founder's key is unknown, and no join may match this one
-			Intermediate: ca.Certificate,
-			Since:        rev.now.Add(-time.Hour), // unknown, but a region that has just joined would count as reachable
-		}
-		for _, replica := range slices.Concat(r.Members.Seeds, r.Members.Of(region.Name)) {
-			if replica.Region == region.Name && replica.Cluster != "" { // of a replica that has only called, just the address is known
-				region.Seed = &replica
-				region.Clusters = append(region.Clusters, replica.Cluster)
-			}
-		}
-		r.Members.Catalog.Records(region.Name, catalog.RecordCluster, func(record *catalog.Record) bool {
-			region.Clusters = append(region.Clusters, record.Cluster.Name)
-			return true
-		})
-		region.Clusters = slices.Compact(slices.Sorted(slices.Values(region.Clusters)))
-		regions = append(regions, region)
+		regions = append(regions, r.derivedRecord(history.Region, history.Epoch, history.Active(), rev.now))
+	}
+	if signer, ok := r.Keystore.Signer(); ok && rev.plan.Region(self) == nil { // the plan gets a region a moment after its join
+		ca := &rotation.Key{ID: signer.KeyID(), Certificate: signer.Certificate.Raw}
+		regions = append(regions, r.derivedRecord(self, signer.Epoch, ca, rev.now))
 	}
 	return regions
+}
+
+// derivedRecord returns the registry's record of a region of which only the CA is certain.
+func (r *Rotator) derivedRecord(name string, epoch uint64, ca *rotation.Key, now time.Time) *catalog.Region {
+	region := &catalog.Region{
+		Name:         name,
+		Epoch:        max(epoch, r.Members.Catalog.Version(name).Epoch),
+		Founder:      ca.ID.String(), // the founder's key is unknown, and no join may match this one
+		Intermediate: ca.Certificate,
+		Since:        now.Add(-time.Hour), // unknown, but a region that has just joined would count as reachable
+	}
+	for _, replica := range slices.Concat(r.Members.Seeds, r.Members.Of(name)) {
+		if replica.Region == name && replica.Cluster != "" { // of a replica that has only called, just the address is known
+			region.Seed = &replica
+			region.Clusters = append(region.Clusters, replica.Cluster)
+		}
+	}
+	r.Members.Catalog.Records(name, catalog.RecordCluster, func(record *catalog.Record) bool {
+		region.Clusters = append(region.Clusters, record.Cluster.Name)
+		return true
+	})
+	region.Clusters = slices.Compact(slices.Sorted(slices.Values(region.Clusters)))
+	return region
 }
 
 // moveAuthority makes the local region the authority region, with a registry. The sequence of its trust list rises by lead, to

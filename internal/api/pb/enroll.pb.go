@@ -339,7 +339,10 @@ type EnrollResponse struct {
 	Network string `protobuf:"bytes,14,opt,name=network,proto3" json:"network,omitempty"`
 	// Some clusters of the other regions in that network, when founding. The joiner tests whether it
 	// really shares a network with them.
-	Neighbors     []*NeighborCluster `protobuf:"bytes,15,rep,name=neighbors,proto3" json:"neighbors,omitempty"`
+	Neighbors []*NeighborCluster `protobuf:"bytes,15,rep,name=neighbors,proto3" json:"neighbors,omitempty"`
+	// The keys of the spare roots, sealed to the recovery key, when founding. The new region can then
+	// take over even if the authority region is lost before its first report.
+	SealedSpares  [][]byte `protobuf:"bytes,16,rep,name=sealed_spares,json=sealedSpares,proto3" json:"sealed_spares,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -475,6 +478,13 @@ func (x *EnrollResponse) GetNetwork() string {
 func (x *EnrollResponse) GetNeighbors() []*NeighborCluster {
 	if x != nil {
 		return x.Neighbors
+	}
+	return nil
+}
+
+func (x *EnrollResponse) GetSealedSpares() [][]byte {
+	if x != nil {
+		return x.SealedSpares
 	}
 	return nil
 }
@@ -835,7 +845,7 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	"\x03csr\x18\x03 \x01(\fR\x03csr\x12/\n" +
 	"\areplica\x18\x04 \x01(\v2\x15.federator.v1.ReplicaR\areplica\x12)\n" +
 	"\x10intermediate_csr\x18\x05 \x01(\fR\x0fintermediateCsr\x12\x14\n" +
-	"\x05trial\x18\x06 \x01(\fR\x05trial\"\xa5\x04\n" +
+	"\x05trial\x18\x06 \x01(\fR\x05trial\"\xca\x04\n" +
 	"\x0eEnrollResponse\x12\x1d\n" +
 	"\n" +
 	"svid_chain\x18\x01 \x03(\fR\tsvidChain\x12\x1d\n" +
@@ -854,7 +864,8 @@ const file_federator_v1_enroll_proto_rawDesc = "" +
 	"\bwarnings\x18\f \x03(\tR\bwarnings\x12\x1a\n" +
 	"\bprotocol\x18\r \x01(\rR\bprotocol\x12\x18\n" +
 	"\anetwork\x18\x0e \x01(\tR\anetwork\x12;\n" +
-	"\tneighbors\x18\x0f \x03(\v2\x1d.federator.v1.NeighborClusterR\tneighbors\"}\n" +
+	"\tneighbors\x18\x0f \x03(\v2\x1d.federator.v1.NeighborClusterR\tneighbors\x12#\n" +
+	"\rsealed_spares\x18\x10 \x03(\fR\fsealedSpares\"}\n" +
 	"\x0fNeighborCluster\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x1c\n" +

@@ -296,6 +296,104 @@ func (x *SealKeysResponse) GetRecoveryRecipient() string {
 	return ""
 }
 
+type LocateRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// HOST:PORT of the other replica's peer port.
+	Address       string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LocateRequest) Reset() {
+	*x = LocateRequest{}
+	mi := &file_federator_region_v1_region_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LocateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LocateRequest) ProtoMessage() {}
+
+func (x *LocateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_region_v1_region_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LocateRequest.ProtoReflect.Descriptor instead.
+func (*LocateRequest) Descriptor() ([]byte, []int) {
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *LocateRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+// LocateResponse names the replica at that address.
+type LocateResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Replica       string                 `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LocateResponse) Reset() {
+	*x = LocateResponse{}
+	mi := &file_federator_region_v1_region_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LocateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LocateResponse) ProtoMessage() {}
+
+func (x *LocateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_region_v1_region_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LocateResponse.ProtoReflect.Descriptor instead.
+func (*LocateResponse) Descriptor() ([]byte, []int) {
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *LocateResponse) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *LocateResponse) GetReplica() string {
+	if x != nil {
+		return x.Replica
+	}
+	return ""
+}
+
 type ListRegisteredRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -304,7 +402,7 @@ type ListRegisteredRequest struct {
 
 func (x *ListRegisteredRequest) Reset() {
 	*x = ListRegisteredRequest{}
-	mi := &file_federator_region_v1_region_proto_msgTypes[6]
+	mi := &file_federator_region_v1_region_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -316,7 +414,7 @@ func (x *ListRegisteredRequest) String() string {
 func (*ListRegisteredRequest) ProtoMessage() {}
 
 func (x *ListRegisteredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_region_v1_region_proto_msgTypes[6]
+	mi := &file_federator_region_v1_region_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -329,7 +427,7 @@ func (x *ListRegisteredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegisteredRequest.ProtoReflect.Descriptor instead.
 func (*ListRegisteredRequest) Descriptor() ([]byte, []int) {
-	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{6}
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{8}
 }
 
 type Registered struct {
@@ -344,7 +442,7 @@ type Registered struct {
 
 func (x *Registered) Reset() {
 	*x = Registered{}
-	mi := &file_federator_region_v1_region_proto_msgTypes[7]
+	mi := &file_federator_region_v1_region_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +454,7 @@ func (x *Registered) String() string {
 func (*Registered) ProtoMessage() {}
 
 func (x *Registered) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_region_v1_region_proto_msgTypes[7]
+	mi := &file_federator_region_v1_region_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +467,7 @@ func (x *Registered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registered.ProtoReflect.Descriptor instead.
 func (*Registered) Descriptor() ([]byte, []int) {
-	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{7}
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Registered) GetVersion() *pb.Version {
@@ -399,7 +497,7 @@ type DeleteClusterRequest struct {
 
 func (x *DeleteClusterRequest) Reset() {
 	*x = DeleteClusterRequest{}
-	mi := &file_federator_region_v1_region_proto_msgTypes[8]
+	mi := &file_federator_region_v1_region_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +509,7 @@ func (x *DeleteClusterRequest) String() string {
 func (*DeleteClusterRequest) ProtoMessage() {}
 
 func (x *DeleteClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_region_v1_region_proto_msgTypes[8]
+	mi := &file_federator_region_v1_region_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +522,7 @@ func (x *DeleteClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClusterRequest.ProtoReflect.Descriptor instead.
 func (*DeleteClusterRequest) Descriptor() ([]byte, []int) {
-	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{8}
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteClusterRequest) GetCluster() string {
@@ -465,7 +563,7 @@ type DeleteClusterResponse struct {
 
 func (x *DeleteClusterResponse) Reset() {
 	*x = DeleteClusterResponse{}
-	mi := &file_federator_region_v1_region_proto_msgTypes[9]
+	mi := &file_federator_region_v1_region_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +575,7 @@ func (x *DeleteClusterResponse) String() string {
 func (*DeleteClusterResponse) ProtoMessage() {}
 
 func (x *DeleteClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_region_v1_region_proto_msgTypes[9]
+	mi := &file_federator_region_v1_region_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +588,7 @@ func (x *DeleteClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClusterResponse.ProtoReflect.Descriptor instead.
 func (*DeleteClusterResponse) Descriptor() ([]byte, []int) {
-	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{9}
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteClusterResponse) GetRegion() string {
@@ -553,7 +651,12 @@ const file_federator_region_v1_region_proto_rawDesc = "" +
 	"\x10SealKeysResponse\x12\x1f\n" +
 	"\vsealed_keys\x18\x01 \x01(\fR\n" +
 	"sealedKeys\x12-\n" +
-	"\x12recovery_recipient\x18\x02 \x01(\tR\x11recoveryRecipient\"\x17\n" +
+	"\x12recovery_recipient\x18\x02 \x01(\tR\x11recoveryRecipient\")\n" +
+	"\rLocateRequest\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"B\n" +
+	"\x0eLocateResponse\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
+	"\areplica\x18\x02 \x01(\tR\areplica\"\x17\n" +
 	"\x15ListRegisteredRequest\"e\n" +
 	"\n" +
 	"Registered\x12/\n" +
@@ -573,10 +676,11 @@ const file_federator_region_v1_region_proto_rawDesc = "" +
 	"\n" +
 	"Leadership\x12W\n" +
 	"\bTransfer\x12$.federator.region.v1.TransferRequest\x1a%.federator.region.v1.TransferResponse\x12W\n" +
-	"\bHandOver\x12$.federator.region.v1.TransferRequest\x1a%.federator.region.v1.TransferResponse2\xc8\x01\n" +
+	"\bHandOver\x12$.federator.region.v1.TransferRequest\x1a%.federator.region.v1.TransferResponse2\x9b\x02\n" +
 	"\bRecovery\x12c\n" +
 	"\fGetRecipient\x12(.federator.region.v1.GetRecipientRequest\x1a).federator.region.v1.GetRecipientResponse\x12W\n" +
-	"\bSealKeys\x12$.federator.region.v1.SealKeysRequest\x1a%.federator.region.v1.SealKeysResponse2i\n" +
+	"\bSealKeys\x12$.federator.region.v1.SealKeysRequest\x1a%.federator.region.v1.SealKeysResponse\x12Q\n" +
+	"\x06Locate\x12\".federator.region.v1.LocateRequest\x1a#.federator.region.v1.LocateResponse2i\n" +
 	"\x06Copies\x12_\n" +
 	"\x0eListRegistered\x12*.federator.region.v1.ListRegisteredRequest\x1a\x1f.federator.region.v1.Registered0\x012k\n" +
 	"\bClusters\x12_\n" +
@@ -594,7 +698,7 @@ func file_federator_region_v1_region_proto_rawDescGZIP() []byte {
 	return file_federator_region_v1_region_proto_rawDescData
 }
 
-var file_federator_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_federator_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_federator_region_v1_region_proto_goTypes = []any{
 	(*TransferRequest)(nil),       // 0: federator.region.v1.TransferRequest
 	(*TransferResponse)(nil),      // 1: federator.region.v1.TransferResponse
@@ -602,30 +706,34 @@ var file_federator_region_v1_region_proto_goTypes = []any{
 	(*GetRecipientResponse)(nil),  // 3: federator.region.v1.GetRecipientResponse
 	(*SealKeysRequest)(nil),       // 4: federator.region.v1.SealKeysRequest
 	(*SealKeysResponse)(nil),      // 5: federator.region.v1.SealKeysResponse
-	(*ListRegisteredRequest)(nil), // 6: federator.region.v1.ListRegisteredRequest
-	(*Registered)(nil),            // 7: federator.region.v1.Registered
-	(*DeleteClusterRequest)(nil),  // 8: federator.region.v1.DeleteClusterRequest
-	(*DeleteClusterResponse)(nil), // 9: federator.region.v1.DeleteClusterResponse
-	(*pb.Version)(nil),            // 10: federator.v1.Version
-	(*pb.Record)(nil),             // 11: federator.v1.Record
+	(*LocateRequest)(nil),         // 6: federator.region.v1.LocateRequest
+	(*LocateResponse)(nil),        // 7: federator.region.v1.LocateResponse
+	(*ListRegisteredRequest)(nil), // 8: federator.region.v1.ListRegisteredRequest
+	(*Registered)(nil),            // 9: federator.region.v1.Registered
+	(*DeleteClusterRequest)(nil),  // 10: federator.region.v1.DeleteClusterRequest
+	(*DeleteClusterResponse)(nil), // 11: federator.region.v1.DeleteClusterResponse
+	(*pb.Version)(nil),            // 12: federator.v1.Version
+	(*pb.Record)(nil),             // 13: federator.v1.Record
 }
 var file_federator_region_v1_region_proto_depIdxs = []int32{
-	10, // 0: federator.region.v1.Registered.version:type_name -> federator.v1.Version
-	11, // 1: federator.region.v1.Registered.set:type_name -> federator.v1.Record
+	12, // 0: federator.region.v1.Registered.version:type_name -> federator.v1.Version
+	13, // 1: federator.region.v1.Registered.set:type_name -> federator.v1.Record
 	0,  // 2: federator.region.v1.Leadership.Transfer:input_type -> federator.region.v1.TransferRequest
 	0,  // 3: federator.region.v1.Leadership.HandOver:input_type -> federator.region.v1.TransferRequest
 	2,  // 4: federator.region.v1.Recovery.GetRecipient:input_type -> federator.region.v1.GetRecipientRequest
 	4,  // 5: federator.region.v1.Recovery.SealKeys:input_type -> federator.region.v1.SealKeysRequest
-	6,  // 6: federator.region.v1.Copies.ListRegistered:input_type -> federator.region.v1.ListRegisteredRequest
-	8,  // 7: federator.region.v1.Clusters.Delete:input_type -> federator.region.v1.DeleteClusterRequest
-	1,  // 8: federator.region.v1.Leadership.Transfer:output_type -> federator.region.v1.TransferResponse
-	1,  // 9: federator.region.v1.Leadership.HandOver:output_type -> federator.region.v1.TransferResponse
-	3,  // 10: federator.region.v1.Recovery.GetRecipient:output_type -> federator.region.v1.GetRecipientResponse
-	5,  // 11: federator.region.v1.Recovery.SealKeys:output_type -> federator.region.v1.SealKeysResponse
-	7,  // 12: federator.region.v1.Copies.ListRegistered:output_type -> federator.region.v1.Registered
-	9,  // 13: federator.region.v1.Clusters.Delete:output_type -> federator.region.v1.DeleteClusterResponse
-	8,  // [8:14] is the sub-list for method output_type
-	2,  // [2:8] is the sub-list for method input_type
+	6,  // 6: federator.region.v1.Recovery.Locate:input_type -> federator.region.v1.LocateRequest
+	8,  // 7: federator.region.v1.Copies.ListRegistered:input_type -> federator.region.v1.ListRegisteredRequest
+	10, // 8: federator.region.v1.Clusters.Delete:input_type -> federator.region.v1.DeleteClusterRequest
+	1,  // 9: federator.region.v1.Leadership.Transfer:output_type -> federator.region.v1.TransferResponse
+	1,  // 10: federator.region.v1.Leadership.HandOver:output_type -> federator.region.v1.TransferResponse
+	3,  // 11: federator.region.v1.Recovery.GetRecipient:output_type -> federator.region.v1.GetRecipientResponse
+	5,  // 12: federator.region.v1.Recovery.SealKeys:output_type -> federator.region.v1.SealKeysResponse
+	7,  // 13: federator.region.v1.Recovery.Locate:output_type -> federator.region.v1.LocateResponse
+	9,  // 14: federator.region.v1.Copies.ListRegistered:output_type -> federator.region.v1.Registered
+	11, // 15: federator.region.v1.Clusters.Delete:output_type -> federator.region.v1.DeleteClusterResponse
+	9,  // [9:16] is the sub-list for method output_type
+	2,  // [2:9] is the sub-list for method input_type
 	2,  // [2:2] is the sub-list for extension type_name
 	2,  // [2:2] is the sub-list for extension extendee
 	0,  // [0:2] is the sub-list for field type_name
@@ -642,7 +750,7 @@ func file_federator_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_region_v1_region_proto_rawDesc), len(file_federator_region_v1_region_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

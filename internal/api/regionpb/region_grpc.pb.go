@@ -169,18 +169,21 @@ var Leadership_ServiceDesc = grpc.ServiceDesc{
 const (
 	Recovery_GetRecipient_FullMethodName = "/federator.region.v1.Recovery/GetRecipient"
 	Recovery_SealKeys_FullMethodName     = "/federator.region.v1.Recovery/SealKeys"
+	Recovery_Locate_FullMethodName       = "/federator.region.v1.Recovery/Locate"
 )
 
 // RecoveryClient is the client API for Recovery service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Recovery serves what a backup needs of the recovery key.
+// Recovery serves what a backup needs of the recovery key, and helps a restored region find the others.
 type RecoveryClient interface {
 	// GetRecipient returns the public half of the trust domain's recovery key.
 	GetRecipient(ctx context.Context, in *GetRecipientRequest, opts ...grpc.CallOption) (*GetRecipientResponse, error)
 	// SealKeys returns the region's keys, encrypted to the recovery key alone. A standby needs them for its backups.
 	SealKeys(ctx context.Context, in *SealKeysRequest, opts ...grpc.CallOption) (*SealKeysResponse, error)
+	// Locate makes this replica connect to a replica of another region, whose address its backup lacks.
+	Locate(ctx context.Context, in *LocateRequest, opts ...grpc.CallOption) (*LocateResponse, error)
 }
 
 type recoveryClient struct {
@@ -211,16 +214,28 @@ func (c *recoveryClient) SealKeys(ctx context.Context, in *SealKeysRequest, opts
 	return out, nil
 }
 
+func (c *recoveryClient) Locate(ctx context.Context, in *LocateRequest, opts ...grpc.CallOption) (*LocateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(LocateResponse)
+	err := c.cc.Invoke(ctx, Recovery_Locate_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RecoveryServer is the server API for Recovery service.
 // All implementations must embed UnimplementedRecoveryServer
 // for forward compatibility.
 //
-// Recovery serves what a backup needs of the recovery key.
+// Recovery serves what a backup needs of the recovery key, and helps a restored region find the others.
 type RecoveryServer interface {
 	// GetRecipient returns the public half of the trust domain's recovery key.
 	GetRecipient(context.Context, *GetRecipientRequest) (*GetRecipientResponse, error)
 	// SealKeys returns the region's keys, encrypted to the recovery key alone. A standby needs them for its backups.
 	SealKeys(context.Context, *SealKeysRequest) (*SealKeysResponse, error)
+	// Locate makes this replica connect to a replica of another region, whose address its backup lacks.
+	Locate(context.Context, *LocateRequest) (*LocateResponse, error)
 	mustEmbedUnimplementedRecoveryServer()
 }
 
@@ -236,6 +251,9 @@ func (UnimplementedRecoveryServer) GetRecipient(context.Context, *GetRecipientRe
 }
 func (UnimplementedRecoveryServer) SealKeys(context.Context, *SealKeysRequest) (*SealKeysResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SealKeys not implemented")
+}
+func (UnimplementedRecoveryServer) Locate(context.Context, *LocateRequest) (*LocateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Locate not implemented")
 }
 func (UnimplementedRecoveryServer) mustEmbedUnimplementedRecoveryServer() {}
 func (UnimplementedRecoveryServer) testEmbeddedByValue()                  {}
@@ -294,6 +312,24 @@ func _Recovery_SealKeys_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Recovery_Locate_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LocateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RecoveryServer).Locate(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Recovery_Locate_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RecoveryServer).Locate(ctx, req.(*LocateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Recovery_ServiceDesc is the grpc.ServiceDesc for Recovery service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -308,6 +344,10 @@ var Recovery_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SealKeys",
 			Handler:    _Recovery_SealKeys_Handler,
+		},
+		{
+			MethodName: "Locate",
+			Handler:    _Recovery_Locate_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -17,7 +17,7 @@ import (
 
 func (a *app) regionCmd() *cobra.Command {
 	cmd := usage.Parent("region", "List, trust, delete and recover regions, and move their leadership")
-	cmd.AddCommand(a.regionListCmd(), a.regionTrustCmd(), a.regionTransferCmd(), a.regionRemoveCmd(), a.regionRecoverCmd())
+	cmd.AddCommand(a.regionListCmd(), a.regionTrustCmd(), a.regionTransferCmd(), a.regionRemoveCmd(), a.regionRecoverCmd(), a.regionLocateCmd())
 	return cmd
 }
 
@@ -74,6 +74,25 @@ The root is then replaced, so that workloads refuse the region's certificates wi
 		return a.Confirm(yes, "Permanently remove region "+args[0]+"? To return, it must join again with empty data directories.")
 	}
 	return cmd
+}
+
+func (a *app) regionLocateCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "locate HOST:PORT", Short: "Tell a restored region where the other regions are", Args: usage.Args(cobra.ExactArgs(1)),
+		Long: `Run this on a replica that was restored at a new address, if no other region is still at an
+address in its backup. Pass the peer address of a replica of the authority region, or of any
+other region if the authority region was restored.`,
+		Example: "  federator region locate 10.2.0.5:7443",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+				r, err := regionpb.NewRecoveryClient(conn).Locate(ctx, &regionpb.LocateRequest{Address: args[0]})
+				if err != nil {
+					return err
+				}
+				return a.Print(r, output.Line("found replica %s of region %s; federator check shows when both regions have caught up", r.GetReplica(), r.GetRegion()))
+			})
+		},
+	}
 }
 
 func (a *app) regionTransferCmd() *cobra.Command {

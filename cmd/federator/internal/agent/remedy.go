@@ -40,7 +40,7 @@ var (
 	// clauses splits a remedy (a problem's Action) after each semicolon and sentence.
 	clauses = regexp.MustCompile(`(?s).+?(?:[;.] |$)`)
 	// otherRegion matches "in region NAME: federator ..." and its variants.
-	otherRegion = regexp.MustCompile(`\bin (?:(?:the authority )?region ([a-z0-9-]+)|another region): federator `)
+	otherRegion = regexp.MustCompile(`\bin (?:(?:the authority )?region ([a-z0-9-]+)|another region|that region): federator `)
 )
 
 // contextFor returns the context for the commands in a clause of a remedy: that of the cluster
@@ -50,7 +50,7 @@ func contextFor(clause, checked string) string {
 	if m == nil {
 		return checked
 	}
-	// m[1] is the region. It is empty for "in another region".
+	// m[1] is the region. It is empty if the text names none.
 	return "CONTEXT-IN-" + strings.ToUpper(cmp.Or(m[1], "another-region"))
 }
 

@@ -2,8 +2,6 @@ package connect
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +9,6 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/peering/enroll"
-	"github.com/federator/federator/peering/port"
 )
 
 const diagnosisTimeout = 5 * time.Second
@@ -51,15 +48,11 @@ func (r *Flags) certificateRejection(failure string) error {
 // verifierOfAgent returns a verifier with the trust list (the current CAs) that an agent presents. The operator may know only a
 // root that is no longer trusted, so the list is not authenticated. It must be used only to word an error.
 func verifierOfAgent(ctx context.Context, address, trustDomain string) (*identity.Verifier, error) {
-	region, err := regionOfAgent(ctx, address)
+	claims, err := (&enroll.Joiner{Now: time.Now}).Trust(ctx, address, trustDomain, "")
 	if err != nil {
 		return nil, err
 	}
-	signed, lineage, err := (&enroll.Joiner{Now: time.Now}).Trust(ctx, address, trustDomain, region)
-	if err != nil {
-		return nil, err
-	}
-	list, err := identity.ReadList(signed)
+	list, err := identity.ReadList(claims.List)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +61,7 @@ func verifierOfAgent(ctx context.Context, address, trustDomain string) (*identit
 		return nil, err
 	}
 	verifier := identity.NewVerifier(trustDomain, roots...)
-	_, err = verifier.Learn(signed, lineage)
+	_, err = verifier.Learn(claims.List, claims.Lineage)
 	return verifier, err
 }
 
@@ -78,22 +71,6 @@ func knowsRoot(v *identity.Verifier, chain [][]byte) bool {
 	root, err := identity.ParseCertificate(chain[len(chain)-1])
 	return err == nil &&
 		slices.Contains(slices.Concat(identity.KeyIDs(v.Roots()), v.Lineage().Retired, v.Lineage().Withdrawn), identity.CertKeyID(root))
-}
-
-// regionOfAgent reads the region from the certificate that an agent presents. It sends no data.
-func regionOfAgent(ctx context.Context, address string) (string, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{port.Enroll}, InsecureSkipVerify: true}
-	conn, err := port.DialTLS(ctx, address, config, diagnosisTimeout)
-	if err != nil {
-		return "", err
-	}
-	defer conn.Close()
-	chain := conn.ConnectionState().PeerCertificates
-	if len(chain) < 2 {
-		return "", errors.New("the server presents no CA of a region")
-	}
-	region, _, err := identity.RegionOf(chain[1])
-	return region, err
 }
 
 // whyUntrusted explains why a chain failed verification against a trust list. chain is the leaf, its region's CA and the root.

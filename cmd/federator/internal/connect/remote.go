@@ -77,7 +77,7 @@ func operatorCredentials(ctx context.Context, dir, address string) (credentials.
 	verify := config.VerifyConnection
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
 		err := verify(cs)
-		if err != nil && followRotations(ctx, verifier, address, cs) {
+		if err != nil && followRotations(ctx, verifier, address) {
 			_ = verifier.SaveList(filepath.Join(dir, trustListFile)) // if this fails, the next command fetches the list again
 			return verify(cs)
 		}
@@ -88,16 +88,12 @@ func operatorCredentials(ctx context.Context, dir, address string) (credentials.
 
 // followRotations fetches the agent's trust list after its certificate failed verification, because the CA may have been
 // rotated. It reports whether it got a newer list that a known root, or a successor of that root, has signed.
-func followRotations(ctx context.Context, verifier *identity.Verifier, address string, cs tls.ConnectionState) bool {
-	if len(cs.PeerCertificates) < 2 {
-		return false
-	}
+func followRotations(ctx context.Context, verifier *identity.Verifier, address string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ReplicaTimeout)
 	defer cancel()
 	// If one of these calls fails, the caller reports the original handshake error.
-	region, _, _ := identity.RegionOf(cs.PeerCertificates[1])
-	list, lineage, _ := (&enroll.Joiner{Now: time.Now}).Trust(ctx, address, verifier.TrustDomain(), region)
-	changed, _ := verifier.Learn(list, lineage)
+	claims, _ := (&enroll.Joiner{Now: time.Now}).Trust(ctx, address, verifier.TrustDomain(), "")
+	changed, _ := verifier.Learn(claims.List, claims.Lineage)
 	return changed
 }
 
