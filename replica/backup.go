@@ -133,11 +133,15 @@ func (s *recoveryServer) Locate(ctx context.Context, req *regionpb.LocateRequest
 		return nil, apierror.Invalid("%v", err)
 	}
 	found, err := s.r.certs.Meet(ctx, catalog.Replica{PeerAddress: req.GetAddress()})
-	switch self, authority := s.r.info.Replica.Region, s.r.certs.Plan().Authority; {
+	plan := s.r.certs.Plan() // as the other replica has brought it
+	ca, hasCA := s.r.keystore.Signer()
+	switch self, authority := s.r.info.Replica.Region, plan.Authority; {
 	case err != nil:
 		return nil, apierror.Unmet("NO_REPLICA", "no replica of this federation answers at %s: %v", req.GetAddress(), err)
 	case found.Region == self:
 		return nil, apierror.Invalid("%s is replica %s of this region; pass the peer address of a replica of another region", req.GetAddress(), found.Name)
+	case s.r.certs.IsRevoked() || hasCA && plan.IsTainted(ca.KeyID()):
+		return nil, apierror.Unmet("REVOKED", "found region %s, but it rejects this replica, whose CA was revoked after the backup; see federator check", found.Region)
 	case authority != self && authority != found.Region:
 		return nil, apierror.Unmet("AUTHORITY", "found region %s, but this region also needs the authority region %s; pass the peer address "+
 			"of one of its replicas. Only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY", found.Region, authority)

@@ -254,6 +254,16 @@ func TestEmergencyCases(t *testing.T) {
 				f.t.Error("r2 is no member")
 			}
 		}},
+		{"a removed region tells the restored authority region of a root that no member has", []int{1, 1}, func(f *simFederation) {
+			f.takeBackup(f.node(1, 1))
+			f.wait(time.Minute)
+			f.setClock(f.node(1, 1), -8*time.Minute) // the spare root then seems not to be valid yet, and is replaced
+			f.wait(5 * time.Second)
+			must.OK(f.t, f.deleteRegion(f.node(1, 1), f.regions[1]))
+			f.wait(10 * time.Second)
+			f.node(2, 1).certs.AskTrust(f.t.Context(), "r1") // as it does until it knows of its removal
+			f.restore(f.regions[0], atOldAddress)
+		}},
 		{"a region that knows of its removal only from the trust list tries to take over", []int{1, 1, 1}, func(f *simFederation) {
 			f.split(allPackets, 2)
 			f.wait(5 * time.Second)

@@ -198,6 +198,15 @@ func (f *simFederation) runWithRemedies(p prescription) error {
 	if remedies := f.prescriptions(p.at, text); len(remedies) > 0 && remedies[0].String() != p.String() {
 		return errors.Join(f.runPrescription(remedies[0]), f.runPrescription(p))
 	}
+	if region := p.at.home; strings.Contains(text, "restore the same backup again") && region.backup != nil {
+		for _, other := range f.running() {
+			if other.home != region && other.Replica != nil {
+				f.loseRegion(other.home)
+			}
+		}
+		f.restore(region, false)
+		return nil
+	}
 	if strings.Contains(text, "--force") {
 		p.flags = append(slices.Clip(p.flags), "--force")
 	}

@@ -259,13 +259,13 @@ func (f *simFederation) takeOverWith(n *simNode, force bool) error {
 	f.ledger.keysChanged = true
 	f.ledger.tookOver = true
 	f.ledger.handover = nil
-	f.discardCopies(n.home)
 	_, err := f.command(n, fmt.Sprint("ca takeover --force=", force), func(ctx context.Context, s *operator.Server) error {
 		request := &pb.ChangeCARequest{Action: "takeover", DryRun: true, Force: force}
 		plan, err := s.ChangeCA(ctx, request)
 		if err != nil {
 			return err
 		}
+		f.discardCopies(n.home)
 		request.DryRun = false
 		request.SpareKey = must.Get(identity.Unseal(plan.GetSealedSpare(), f.recoveryKey))
 		_, err = s.ChangeCA(ctx, request)

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/federation/ca/rotation"
 	"github.com/federator/federator/federation/registry"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 )
 
@@ -41,12 +42,17 @@ func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) 
 	if spare := rev.plan.ReadySpare(); spare != nil {
 		sealedSpare = r.spare(spare)
 	}
+	isOnlyMember := !slices.ContainsFunc(r.Certs.Verifier.List().Intermediates, func(in identity.ListedIntermediate) bool { return in.Region != self })
 	order := orderOf(change)
 	order.Level = rotation.Root
 	effects, err := rev.plan.TakeOver(self, order, stolen, rev.now) // effects describes the change to the operator
 	switch {
 	case err != nil:
 		return nil, failedPrecondition("%v", err)
+	case sealedSpare == nil && isOnlyMember:
+		// Only a removed region can have told this one of the newer roots. Without that news, the backup's root stays in force.
+		return nil, failedPrecondition("the spare root is newer than the data of region %s, and no other region is a member; restore a newer backup. "+
+			"If there is none, stop the agents of the removed regions, restore the same backup again, and remove those regions again", self)
 	case sealedSpare == nil:
 		return nil, failedPrecondition("region %s has not received the spare root; run this in another region, with --force if the authority region still answers", self)
 	}
