@@ -38,7 +38,7 @@ func TestTheReferenceOfObjectsIsCurrent(t *testing.T) {
 	w := newFieldWriter(t)
 	for _, k := range inOrderOfDescription(all) {
 		if k.APIVersion == kinds.APIVersion {
-			manual.Generated(t, "reference/objects.md", k.Name, w.table(k.Name, writtenSpec(k)), *update)
+			manual.Generated(t, "reference/objects.md", k.Name, w.list(k.Name, writtenSpec(k)), *update)
 		}
 	}
 	for _, k := range all {
@@ -64,8 +64,8 @@ func inOrderOfDescription(all []*kinds.Kind) []*kinds.Kind {
 }
 
 func TestTheReferenceOfTheConfigurationIsCurrent(t *testing.T) {
-	table := newFieldWriter(t).table("", reflect.TypeFor[replica.Config]())
-	manual.Generated(t, "reference/configuration.md", "fields", table, *update)
+	list := newFieldWriter(t).list("", reflect.TypeFor[replica.Config]())
+	manual.Generated(t, "reference/configuration.md", "fields", list, *update)
 }
 
 // fieldWriter describes the fields of structs by their comments and their markers for CRDs. It describes each struct
@@ -73,35 +73,37 @@ func TestTheReferenceOfTheConfigurationIsCurrent(t *testing.T) {
 type fieldWriter struct {
 	t         *testing.T
 	described map[reflect.Type]fieldPlace
-	// kind and rows belong to the table that is being written.
-	kind, rows string
+	// kind and items belong to the list that is being written.
+	kind, items string
 }
 
 // fieldPlace says where a struct was described. The spec of a kind has no path.
-type fieldPlace struct{ kind, path string }
+type fieldPlace struct{ kind, path, meaning string }
 
 func newFieldWriter(t *testing.T) *fieldWriter {
 	return &fieldWriter{t: t, described: map[reflect.Type]fieldPlace{}}
 }
 
-func (w *fieldWriter) table(kind string, of reflect.Type) string {
+func (w *fieldWriter) list(kind string, of reflect.Type) string {
 	w.kind = kind
-	w.rows = ""
+	w.items = ""
 	w.described[of] = fieldPlace{kind: kind}
 	w.walk(of, "")
-	return manual.Header("field", "meaning") + w.rows
+	return w.items
 }
 
-// reference returns the sentence that stands for the fields at a place.
-func (w *fieldWriter) reference(to fieldPlace) string {
+// reference returns the meaning of a field whose own fields are described at another place.
+func (w *fieldWriter) reference(to fieldPlace, meaning string) string {
 	kind := "[" + to.kind + "](#" + strings.ToLower(to.kind) + ")"
 	switch {
 	case to.kind == w.kind:
-		return "It has the fields of `" + to.path + "`."
+		return meaning + " It has the fields of `" + to.path + "`."
 	case to.path == "":
-		return "Its fields are under " + kind + "."
+		return meaning + " Its fields are under " + kind + "."
+	case to.meaning == meaning:
+		return "See `" + to.path + "` of " + kind + "."
 	}
-	return "Its fields are under `" + to.path + "` of " + kind + "."
+	return meaning + " See `" + to.path + "` of " + kind + "."
 }
 
 func (w *fieldWriter) walk(of reflect.Type, prefix string) {
@@ -119,20 +121,20 @@ func (w *fieldWriter) walk(of reflect.Type, prefix string) {
 		text := meaning(f.Name, comments[f.Name], typeMarkers(w.t, inner))
 		nested := hasFields(inner)
 		if first, seen := w.described[inner]; seen && nested {
-			text += " " + w.reference(first)
+			text = w.reference(first, text)
 			nested = false
 		}
 		switch {
 		case text != "":
-			w.rows += manual.Row("`"+path+"`", text)
+			w.items += manual.Item("`"+path+"`", text)
 		case !nested:
-			w.t.Errorf("%s.%s needs a comment, which becomes its row in the manual", of, f.Name)
+			w.t.Errorf("%s.%s needs a comment, which becomes its entry in the manual", of, f.Name)
 		}
 		if nested && isList {
 			path += "[]"
 		}
 		if nested {
-			w.described[inner] = fieldPlace{w.kind, path}
+			w.described[inner] = fieldPlace{w.kind, path, text}
 			w.walk(inner, path+".")
 		}
 	}
@@ -173,13 +175,19 @@ func meaning(name, comment, ofType string) string {
 	if slices.ContainsFunc(values, func(v string) bool { return !strings.Contains(text, v) }) {
 		text += " One of `" + strings.Join(values, "`, `") + "`."
 	}
-	if most := markers["Maximum"]; most != "" && !strings.Contains(text, most) {
+	if most := markers["Maximum"]; most != "" && !strings.Contains(text, most) && !isObviousRange(name, markers) {
 		text += fmt.Sprintf(" From %s to %s.", cmp.Or(markers["Minimum"], "0"), most)
 	}
-	if most := markers["MaxItems"]; most != "" && !word(most).MatchString(text) {
+	if most := markers["MaxItems"]; most != "" && markers["Enum"] == "" && !word(most).MatchString(text) {
 		text += " Up to " + most + " entries."
 	}
 	return manual.Sentence(strings.NewReplacer("*", `\*`, "<", `\<`).Replace(text))
+}
+
+// isObviousRange reports whether a field accepts every port, every percentage, or more than anybody would write.
+func isObviousRange(name string, markers map[string]string) bool {
+	most := markers["Maximum"]
+	return strings.HasPrefix(name, "Port") || most == "100" && cmp.Or(markers["Minimum"], "0") == "0" || len(most) >= len("100000")
 }
 
 // typeMarkers returns the comment of a named type that is not a struct.

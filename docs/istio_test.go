@@ -8,11 +8,12 @@ import (
 	"github.com/federator/federator/test/support/manual"
 )
 
-// The page has no advice for a field that is not converted, because the converter's warning gives it.
+// The page has no advice for a field that is not converted, because the converter's warning gives it. It leaves out the fields
+// that need no equivalent.
 func TestTheReferenceOfIstiosFieldsIsCurrent(t *testing.T) {
 	for _, kind := range istio.Kinds() {
-		text := manual.Header("field", "result")
-		var notConverted, notNeeded []string
+		text := ""
+		var notConverted []string
 		for _, row := range kind.Rows {
 			prefix := "`"
 			if row.Under != "" {
@@ -21,18 +22,14 @@ func TestTheReferenceOfIstiosFieldsIsCurrent(t *testing.T) {
 			fields := prefix + strings.ReplaceAll(row.Fields, " ", "`, `") + "`"
 			switch {
 			case row.NoEffect:
-				notNeeded = append(notNeeded, fields)
 			case row.Becomes == "":
 				notConverted = append(notConverted, fields)
 			default:
-				text += manual.Row(fields, row.Becomes+" "+manual.Sentence(row.Advice))
+				text += manual.Item(fields, row.Becomes+" "+manual.Sentence(row.Advice))
 			}
 		}
 		if len(notConverted) > 0 {
-			text += manual.Row(strings.Join(notConverted, "; "), "**Not converted.**")
-		}
-		if len(notNeeded) > 0 {
-			text += manual.Row(strings.Join(notNeeded, "; "), "Not needed.")
+			text += manual.Item("**Not converted**", strings.Join(notConverted, "; ")+".")
 		}
 		manual.Generated(t, "reference/conversion.md", kind.Name, text, *update)
 	}

@@ -14,32 +14,28 @@ import (
 var metricName = regexp.MustCompile(`^federator_[a-z0-9_]*[a-z0-9]$`)
 
 func TestTheReferenceOfMetricsIsCurrent(t *testing.T) {
-	rows := map[string]string{}
+	items := map[string]string{}
 	for _, files := range packages(t) {
 		for _, m := range metricsOf(files) {
 			if m.help == "" {
 				t.Errorf("%s: expected its help text beside its name", m.name)
 			}
-			labels := ""
-			if len(m.labels) > 0 {
-				labels = "`" + strings.Join(m.labels, "`, `") + "`"
-			}
-			rows[m.name] = manual.Row("`"+m.name+"`", m.kind(), labels, m.help)
+			items[m.name] = manual.Item(m.term(), m.help)
 		}
 	}
-	table := manual.Header("metric", "type", "labels", "meaning")
-	for _, name := range slices.Sorted(maps.Keys(rows)) {
-		table += rows[name]
+	list := ""
+	for _, name := range slices.Sorted(maps.Keys(items)) {
+		list += items[name]
 	}
-	manual.Generated(t, "reference/metrics.md", "metrics", table, *update)
+	manual.Generated(t, "reference/metrics.md", "metrics", list, *update)
 }
 
 func TestEveryMetricThatAPageNamesExists(t *testing.T) {
-	listed := manual.FirstCells(page(t, "reference/metrics.md"), metricName)
+	listed := manual.Metrics(t, "reference/metrics.md")
 	named := regexp.MustCompile("`(federator_[a-z0-9_]*[a-z0-9])[`{]")
 	for _, path := range pages(t) {
 		for _, m := range named.FindAllStringSubmatch(page(t, path), -1) {
-			if !slices.Contains(listed, m[1]) {
+			if _, exists := listed[m[1]]; !exists {
 				t.Errorf("%s names the metric %s, which the program does not have", path, m[1])
 			}
 		}
@@ -52,6 +48,18 @@ type metric struct {
 	// options is the type that has the name, such as GaugeOpts, or "" for a descriptor.
 	options string
 	labels  []string
+}
+
+// term returns the name with the labels, and the type unless the name implies it.
+func (m metric) term() string {
+	term := "`" + m.name + "`"
+	if len(m.labels) > 0 {
+		term = "`" + m.name + "{" + strings.Join(m.labels, ", ") + "}`"
+	}
+	if m.kind() != manual.ImpliedType(m.name) {
+		term += " (" + m.kind() + ")"
+	}
+	return term
 }
 
 // kind follows from the options, or else from Prometheus's conventions for names.

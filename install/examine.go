@@ -39,7 +39,7 @@ var (
 	codeNotInstalled = problem.DeclareForCluster("not-installed", problem.Error, "federator is not installed",
 		"federator is not installed.")
 	codeOtherNamespace = problem.DeclareForCluster("other-namespace", problem.Error, "federator is in another namespace",
-		"federator is installed in another namespace. A cluster can have only one installation.")
+		"federator is installed in another namespace.")
 	codeNamespaceEnding = problem.DeclareForCluster("namespace-ending", problem.Error, "Namespace is being deleted",
 		"federator's namespace is being deleted.")
 	codeNoConfig = problem.DeclareForCluster("no-config", problem.Error, "Configuration is incomplete",
@@ -49,7 +49,7 @@ var (
 	codeReplicas = problem.DeclareForCluster("replicas", problem.Error|problem.Warning, "Too few replicas are ready",
 		"Fewer pods are ready than the StatefulSet asks for.")
 	codePod = problem.DeclareForCluster("pod", problem.Error, "Pod is not ready",
-		"A replica's pod is not ready. The cause is given: its image, node or disk, or what its log says it is waiting for.")
+		"A replica's pod is not ready.")
 	codeAgentSilent        = problem.DeclareForCluster("agent-silent", problem.Error, "No replica responds", "No replica responds.")
 	codeAgentNotReady      = problem.DeclareForCluster("agent-not-ready", problem.Error, "Replica is not ready", "The replica is not ready.")
 	codeNoDisruptionBudget = problem.DeclareForCluster("no-disruption-budget", problem.Warning, "PodDisruptionBudget is missing",

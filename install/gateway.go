@@ -21,8 +21,7 @@ import (
 )
 
 var codeGatewayPod = problem.DeclareForCluster("gateway-pod", problem.Error|problem.Warning, "Gateway pods are not ready",
-	"Gateways are not ready, cannot be created, or are scaled to zero. The cause is given for each pod. It is an error if no "+
-		"gateway is ready.")
+	"Gateways are not ready, cannot be created, or are scaled to zero.")
 
 const (
 	// gatewayName is the name of every object of the gateways.

@@ -16,8 +16,7 @@ var (
 	codeNetwork = problem.DeclareForCluster("network", problem.Error, "Network differs from the installed one",
 		"`--network` differs from the network in which the cluster is installed.")
 	codeNoGateway = problem.DeclareForCluster("no-gateway", problem.Error|problem.Warning, "Network has no gateway",
-		"The clusters are in different networks, and one of those has no gateway. For `unlink`, it is a warning that other regions "+
-			"use only the gateways of this one.")
+		"The clusters are in different networks, and one of those has no gateway.")
 	codePodAddresses = problem.DeclareForCluster("pod-addresses", problem.Warning, "Pod addresses are unreachable from another network",
 		"The clusters are in different networks, but the replicas of one use `--expose pod`.")
 )

@@ -17,9 +17,9 @@ var (
 	codeIsolated = problem.DeclareForCluster("isolated", problem.Error|problem.Warning, "No other region is reachable",
 		"The region cannot reach any other region. It can still admit and remove regions if it is the authority region.")
 	codeNodesOverlap = problem.DeclareForCluster("nodes-overlap", problem.Error, "Node addresses overlap",
-		"Two clusters use the same node addresses. Put them into [separate networks](../install/networks.md#on-kubernetes).")
+		"Two clusters of one [network](../install/networks.md#on-kubernetes) use the same node addresses.")
 	codePodsOverlap = problem.DeclareForCluster("pods-overlap", problem.Error|problem.Warning, "Pod networks overlap",
-		"Two clusters use the same pod networks. Put them into [separate networks](../install/networks.md#on-kubernetes).")
+		"Two clusters of one [network](../install/networks.md#on-kubernetes) use the same pod CIDRs.")
 	codeSameCluster = problem.DeclareForCluster("same-cluster", problem.Error, "Both contexts are the same cluster",
 		"Two contexts point to the same cluster.")
 	codeRegion = problem.DeclareForCluster("region", problem.Error, "Region differs from the installed one",

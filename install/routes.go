@@ -28,7 +28,7 @@ var (
 	codeGatewayCRDs = problem.DeclareForCluster("gateway-crds", problem.Warning, "Gateway API CRDs are missing",
 		"A ServiceExport opts in to [routes](../mesh/routes.md#routes-in-kubernetes), but the CRDs of the Gateway API are missing.")
 	codeNotAccepted = problem.DeclareForCluster("not-accepted", problem.Error|problem.Warning, "Route or policy is not accepted",
-		"The status of a route or a policy says that it is not accepted. It is an error for a policy that protects something.")
+		"The status of a route or a policy says that it is not accepted.")
 	codeOverruled = problem.DeclareForCluster("overruled", problem.Warning, "Another policy overrules a rule",
 		"The status of an AccessPolicy or an EgressPolicy says that a [final default](../mesh/defaults.md) overrules one of its rules.")
 )

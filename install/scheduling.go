@@ -26,11 +26,11 @@ import (
 
 var (
 	codeNodes = problem.DeclareForCluster("nodes", problem.Error|problem.Warning, "Too few nodes have room",
-		"The pods [would never start](#scheduling-checks), because too few nodes can run them.")
+		"Too few nodes can run a replica, so the pods [would never start](#scheduling-checks).")
 	codeStorage = problem.DeclareForCluster("storage", problem.Error, "No storage is available",
-		"The pods [would never start](#scheduling-checks), because they get no volumes.")
+		"The pods would get no volumes, for example because there is no default StorageClass.")
 	codeQuota = problem.DeclareForCluster("quota", problem.Error, "Quota would reject the pods",
-		"The pods [would never start](#scheduling-checks), because of a ResourceQuota.")
+		"A ResourceQuota would reject the pods or the load balancers.")
 	codeNoPrometheusOperator = problem.DeclareForCluster("no-prometheus-operator", problem.Error, "Prometheus Operator is missing",
 		"`--service-monitor` was passed, but the cluster has no ServiceMonitor kind.")
 )

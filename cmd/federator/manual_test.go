@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -21,42 +20,37 @@ func TestTheReferenceOfCommandsIsCurrent(t *testing.T) {
 	root := newApp(emptyEnv, cli.Stdio{}).root()
 	var index strings.Builder
 	for _, section := range helpSections {
-		fmt.Fprintf(&index, "\n### %s\n\n%s", section.title, manual.Header("command", "purpose", "further flags"))
+		fmt.Fprintf(&index, "\n### %s\n\n", section.title)
 		for name := range strings.FieldsSeq(section.commands) {
 			if cmd, _, err := root.Find([]string{name}); err == nil && cmd != root {
-				index.WriteString(commandRows(cmd))
+				index.WriteString(commandItems(cmd))
 			}
 		}
 	}
 	manual.Generated(t, commandsPage, "commands", index.String(), *update)
-	manual.Generated(t, commandsPage, "global flags", flagTable(root.PersistentFlags()), *update)
+	manual.Generated(t, commandsPage, "global flags", flagList(root.PersistentFlags()), *update)
 }
 
-// commandRows returns the rows of a command and of those below it. They only name the flags, which the command's help
-// explains. A command that only groups others gets no row.
-func commandRows(cmd *cobra.Command) (rows string) {
+// commandItems lists a command and those below it. A command that only groups others, and so has no flags, is left out.
+func commandItems(cmd *cobra.Command) (items string) {
 	if cmd.Hidden {
 		return ""
 	}
-	inUsage := strings.Fields(strings.NewReplacer("[", " ", "(", " ").Replace(cmd.Use))
-	var flags []string
+	hasFlags := false
 	cmd.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && f.Name != "help" && !slices.Contains(inUsage, "--"+f.Name) {
-			flags = append(flags, "`--"+f.Name+"`")
-		}
+		hasFlags = hasFlags || !f.Hidden && f.Name != "help"
 	})
-	if !cmd.HasSubCommands() || len(flags) > 0 {
+	if !cmd.HasSubCommands() || hasFlags {
 		usage := strings.TrimPrefix(cmd.Parent().CommandPath()+" "+cmd.Use, "federator ")
-		rows = manual.Row("`"+usage+"`", asMarkdown(cmd.Short), strings.Join(flags, ", "))
+		items = manual.Item("`"+usage+"`", asMarkdown(cmd.Short))
 	}
 	for _, below := range cmd.Commands() {
-		rows += commandRows(below)
+		items += commandItems(below)
 	}
-	return rows
+	return items
 }
 
-func flagTable(flags *pflag.FlagSet) string {
-	table := manual.Header("flag", "meaning")
+func flagList(flags *pflag.FlagSet) (items string) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
 			return
@@ -69,9 +63,9 @@ func flagTable(flags *pflag.FlagSet) string {
 		if value := strings.Trim(f.DefValue, "[]"); value != "" {
 			text += " (default: " + value + ")"
 		}
-		table += manual.Row(name, asMarkdown(text))
+		items += manual.Item(name, asMarkdown(text))
 	})
-	return table
+	return items
 }
 
 var commandOrFlag = regexp.MustCompile(`"(federator [^"]*)"|\B(--[a-z][a-z0-9-]*)|([*<])`)

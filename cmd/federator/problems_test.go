@@ -13,16 +13,17 @@ import (
 // program links every package that declares a problem.
 func TestTheReferenceOfProblemsIsCurrent(t *testing.T) {
 	const page = "../../docs/reference/problems.md"
-	manual.Generated(t, page, "replicas", problemTable(problem.OfReplicas()), *update)
-	manual.Generated(t, page, "clusters", problemTable(problem.OfClusters()), *update)
+	manual.Generated(t, page, "replicas", problemList(problem.OfReplicas()), *update)
+	manual.Generated(t, page, "clusters", problemList(problem.OfClusters()), *update)
 }
 
-func problemTable(declared []problem.Declaration) string {
-	table := manual.Header("code", "severity", "meaning")
+// problemList lists each problem under the worst severity that it can have.
+func problemList(declared []problem.Declaration) string {
+	items := map[string]string{}
 	for _, d := range declared {
-		table += manual.Row("`"+d.Code+"`", strings.Join(d.Severities.Names(), ", "), d.Meaning)
+		items[d.Severities.Names()[0]] += manual.Item("`"+d.Code+"`", d.Meaning)
 	}
-	return table
+	return "### Errors\n\n" + items["error"] + "\n### Warnings\n\n" + items["warning"] + "\n### Information\n\n" + items["info"]
 }
 
 func TestProblemDeclarationsAreComplete(t *testing.T) {

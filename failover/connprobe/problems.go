@@ -15,12 +15,11 @@ import (
 
 var (
 	codePortUnreachable = problem.Declare("port-unreachable", problem.Error|problem.Warning|problem.Info, "Healthy endpoints accept no connections",
-		"`check --probe` [could not connect](../operate/troubleshoot.md#the-name-resolves-but-the-connection-fails) to some endpoints, or "+
-			"from one region to another, or a test request failed. It is a warning if only a failover would use them, or if a region could not try.",
+		"`check --probe` [could not connect](../operate/troubleshoot.md#the-name-resolves-but-the-connection-fails) to some endpoints, or from "+
+			"one region to another, or a test request failed.",
 		problem.HurtsAsError)
 	codeDNSUnreachable = problem.Declare("dns-unreachable", problem.Error|problem.Warning|problem.Info, "DNS address does not answer",
-		"`check --probe` got no answer from the DNS address of a replica, or from the resolver of `--probe-resolver`. It is "+
-			"information if only other regions are kept from it.",
+		"`check --probe` got no DNS answer from a replica, or from the resolver of `--probe-resolver`.",
 		problem.HurtsAsWarning)
 )
 

@@ -19,7 +19,7 @@ import (
 var (
 	codeDrillRunning = problem.Declare("drill-running", problem.Info, "Drill is running", "A [drill](../failover/drills.md) is running.")
 	codeDrillAborted = problem.Declare("drill-aborted", problem.Warning, "Drill failed or was aborted",
-		"A drill was aborted or could not be carried out in the last hour. One that ran to its end shows its verdict only in its report.")
+		"A drill was aborted or could not be carried out in the last hour.")
 	codeDrillSetAside = problem.Declare("drill-set-aside", problem.Warning, "Services ignore a drill",
 		"Some services ignore a running drill because of a safety rule.")
 	codeGateMissing = problem.Declare("gate-missing", problem.Warning, "Drill gate does not exist",

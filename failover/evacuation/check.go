@@ -18,7 +18,7 @@ var (
 	codeEvacuationIgnored = problem.Declare("evacuation-ignored", problem.Warning, "Services ignore an evacuation",
 		"Some services still use what is evacuated, because they have no other endpoints or a safety rule requires it.")
 	codeEvacuationEnding = problem.Declare("evacuation-ending", problem.Warning, "Evacuation ends soon",
-		"An evacuation of at least ten minutes is in its last tenth, and in its last ten minutes. Its traffic then returns by itself.")
+		"An evacuation will end within ten minutes, and its traffic then returns.")
 )
 
 // Snapshot has the scoped evacuations of one moment. Those of whole regions are among the facts.

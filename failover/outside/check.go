@@ -14,7 +14,7 @@ var (
 	codePortClosed = problem.Declare("outside-port-closed", problem.Warning, "Replica cannot answer the DNS provider",
 		"A replica cannot listen on the port that [your DNS provider or CDN polls](../failover/outside-traffic.md).")
 	codeUnknownRegion = problem.Declare("outside-unknown-region", problem.Warning, "Outside traffic names an unknown region",
-		"The [`outsideTraffic`](failover.md#outside-traffic) of a policy lists a region that is not in the federation, and so cannot take over.")
+		"The [`outsideTraffic`](failover.md#outside-traffic) of a policy lists an unknown region.")
 )
 
 // Snapshot is the state of a [Server], for "federator check".

@@ -16,13 +16,11 @@ import (
 )
 
 var codeCannotSurviveLoss = problem.Declare("cannot-survive-loss", problem.Warning, "Service lacks capacity for a failover",
-	"A service that declares a capacity would be overloaded, or would have no endpoint left, after [the loss of one region or "+
-		"zone](../failover/what-if.md).",
+	"A service with a capacity would not survive [the loss of one region or zone](../failover/what-if.md).",
 	problem.OfEndpoints)
 
 var codeDemandUnknown = problem.Declare("demand-unknown", problem.Warning, "Demand of a service is partly unknown",
-	"A service declares a capacity, but [the demand](../failover/capacity.md) of some clients is unknown, so other regions may overflow "+
-		"onto endpoints that are full.")
+	"A service declares a capacity, but [the demand](../failover/capacity.md) of some clients is unknown.")
 
 // maxProblems is how many services get a problem of their own.
 const maxProblems = 20

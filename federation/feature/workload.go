@@ -13,8 +13,8 @@ import (
 )
 
 var codeWorkloadCertificateExpiring = problem.Declare("workload-certificate-expiring", problem.Warning, "Workload's certificate was not renewed",
-	"A server that requires mTLS, or an xDS client, presents a certificate in the last quarter of its lifetime. It [should "+
-		"have been renewed](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) at the half.")
+	"A workload has not [renewed its certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon), which is in the "+
+		"last quarter of its lifetime.")
 
 // HowToRenew is the advice for a workload that needs another certificate.
 const HowToRenew = "give it a new certificate: restart its pod, or on a machine the command that writes its certificate, with --renew; " +
@@ -73,7 +73,7 @@ func (w *Workloads) Scope(spiffeID string, address netip.Addr) (s Scope) {
 }
 
 var codeSidecarOutOfMemory = problem.Declare("sidecar-out-of-memory", problem.Warning, "Sidecar ran out of memory",
-	"The kernel has killed the sidecar of a pod or of a machine for lack of memory in the last hour.")
+	"The kernel has killed a sidecar for lack of memory in the last hour.")
 
 // OutOfMemory returns the problem of a sidecar that was killed at a time, without a subject, an action and a scope.
 func OutOfMemory(killed, now time.Time) (p Problem, isRecent bool) {

@@ -84,7 +84,7 @@ func (x *auditIndex) update(region *consensus.Region) []Loss {
 
 // Code is the code of a lost write.
 var Code = problem.Declare("write-lost", problem.Warning|problem.Info, "Concurrent write was lost",
-	"Two regions wrote an object concurrently, and this write was overwritten. It is information after a day.")
+	"Two regions wrote an object concurrently, and this write was overwritten.")
 
 // Snapshot has the lost writes of the local region.
 type Snapshot []Loss

@@ -11,13 +11,12 @@ import (
 
 var (
 	codeDataRolledBack = problem.Declare("data-rolled-back", problem.Warning, "Region's data was rolled back",
-		"The region's data directory was [put back from a copy](../operate/recover-replica.md#a-data-directory-from-a-copy). The region's own "+
-			"changes since that copy are lost. The report ends after a day.")
+		"The region's data directory was [put back from a copy](../operate/recover-replica.md#a-data-directory-from-a-copy), so its later "+
+			"changes are lost.")
 	codeReplicaSuperseded = problem.Declare("replica-superseded", problem.Error, "Replica runs from old data",
 		"A replica runs from old data, while other replicas continue its region.")
 	codeCopyDiverged = problem.Declare("copy-diverged", problem.Error|problem.Warning, "Replica's copy of a region has diverged",
-		"A replica had [other records of a region](consistency.md#digests) than that region at the same version. It is a warning "+
-			"for a day after the repair.")
+		"A replica had [other records of a region](consistency.md#how-data-reaches-other-regions) than that region at the same version.")
 )
 
 // reportFor is how long a fault is reported after it has been repaired.

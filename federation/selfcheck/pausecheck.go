@@ -13,8 +13,7 @@ import (
 )
 
 var codeReplicaPaused = problem.Declare("replica-paused", problem.Warning|problem.Info, "Replica gets too little CPU",
-	"A replica's process [keeps being paused](../operate/observe.md#find-a-problem-and-its-cause). A few pauses are information, and are listed only if "+
-		"they explain other problems.")
+	"A replica's process [keeps being paused](../operate/observe.md#find-a-problem-and-its-cause).")
 
 const (
 	// Repeated pauses are a warning once they add up to warnFrom. Fewer can make a region look unreachable from explainFrom.

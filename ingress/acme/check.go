@@ -14,10 +14,9 @@ import (
 
 var (
 	codeACMEUpdateRefused = problem.Declare("acme-update-refused", problem.Warning, "ACME update was refused",
-		"The last update of an [ACME client](../ingress/acme.md) has failed, within the last hour. The "+
-			"finding gives the reason, for which DNS has no room.")
+		"The last update of an [ACME client](../ingress/acme.md) has failed, within the last hour.")
 	codeACMENotListening = problem.Declare("acme-not-listening", problem.Error, "ACME update port cannot be opened",
-		"The replica cannot open an address in `publicDNS.updateListen`. It keeps trying, and everything else works.")
+		"The replica cannot open an address in `publicDNS.updateListen`.")
 )
 
 // reportFor is how long a refusal is reported. Clients try again within that time.

@@ -18,18 +18,17 @@ import (
 
 var (
 	codeIngressRejected = problem.Declare("ingress-rejected", problem.Error|problem.Warning, "Gateway or route is not accepted",
-		"A Gateway or a ListenerSet (error), or a route or a policy of one, is [not accepted](objects.md#conditions). The finding "+
-			"gives the reason.",
+		"A Gateway, a ListenerSet, or one of their routes or policies is [not accepted](objects.md#conditions).",
 		problem.HurtsAsError)
 	codeIngressListenerInvalid = problem.Declare("ingress-listener-invalid", problem.Error, "Gateway listener is invalid",
 		"A listener is not served, or not as it was written, for example because its Secret is missing.",
 		problem.HurtsAsError)
 	codeIngressNotReady = problem.Declare("ingress-not-ready", problem.Warning, "Gateways are not loaded yet",
-		"A replica has not read the Gateways of its cluster and their Secrets yet, and so serves no Gateway.")
+		"A replica has not read the Gateways of its cluster and their Secrets yet.")
 	codeIngressNotDeployed = problem.Declare("ingress-not-deployed", problem.Warning, "Gateway is not deployed",
 		"A Gateway on Kubernetes has no pods or no address.")
 	codeIngressWithoutBackend = problem.Declare("ingress-without-backend", problem.Error|problem.Warning, "Gateway route has no usable backend",
-		"A backend of a Gateway's route cannot be used, or a rule has none. It is an error if requests fail because of it.",
+		"A backend of a Gateway's route cannot be used, or a rule has none.",
 		problem.HurtsAsError)
 	codeIngressRequestsFail = problem.Declare("ingress-requests-fail", problem.Error, "Requests through a Gateway fail",
 		"Requests through a Gateway fail, because a rule, an edge policy or a certificate for backends is invalid.",
@@ -42,8 +41,8 @@ var (
 		"A certificate of a gateway in any region has expired, or [expires within a week](../ingress/set-up.md#certificates-that-expire).",
 		problem.HurtsAsError)
 	codeIngressUnprotected = problem.Declare("ingress-unprotected", problem.Error|problem.Warning, "Route may be public by mistake",
-		"A route may be public by mistake: a target of an edge policy that restricts access does not exist (error), or a rule without "+
-			"the policy [takes the requests of one with it](objects.md#overlaps-with-protected-rules).")
+		"A route may be public by mistake: the target of an edge policy does not exist, or another rule [takes its "+
+			"requests](objects.md#overlaps-with-protected-rules).")
 	codeJWTLenient = problem.Declare("jwt-lenient", problem.Warning, "JWT policy admits too many tokens",
 		"An EdgePolicy from release 0.7 or earlier still admits [the tokens of other applications, or tokens that never "+
 			"expire](../ingress/set-up.md#require-a-jwt).")

@@ -15,8 +15,7 @@ import (
 )
 
 var codeIngressNoEnvoy = problem.Declare("ingress-no-envoy", problem.Error|problem.Warning, "Gateway has no Envoy",
-	"A Gateway has lost its last Envoy (error). It is a warning for an hour if other clusters still have Envoys for it, and if "+
-		"it has never had one five minutes after it was applied.",
+	"A Gateway has no Envoy.",
 	problem.HurtsAsError)
 
 const (

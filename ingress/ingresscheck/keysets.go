@@ -10,8 +10,7 @@ import (
 )
 
 var codeIngressKeySetUnavailable = problem.Declare("ingress-key-set-unavailable", problem.Error|problem.Warning, "JWT key set cannot be fetched",
-	"The Envoys of a Gateway cannot fetch the [key set](objects.md#jwt) of a login server. It is an error if one of them has "+
-		"no earlier keys, and so refuses every token.",
+	"The Envoys of a Gateway cannot fetch the [key set](objects.md#jwt) of a login server.",
 	problem.HurtsAsError)
 
 // KeySets returns the key sets that gateways cannot fetch. It is called only when it is examined.

@@ -28,13 +28,13 @@ var (
 	codeIngressDisabled = problem.DeclareForCluster("ingress-disabled", problem.Warning, "Ingress is disabled",
 		"Gateways name federator's class, but the installation has no [ingress](../ingress/set-up.md#on-kubernetes).")
 	codeIngressController = problem.DeclareForCluster("ingress-controller", problem.Error, "Ingress controller is not ready",
-		"The ingress controller is not ready. Running Gateways keep working, but get no renewed certificate.")
+		"The ingress controller is not ready.")
 	codeIngressCRDs = problem.DeclareForCluster("ingress-crds", problem.Error|problem.Warning|problem.Info, "Ingress CRDs are missing or too old",
 		"The CRD of EdgePolicy or some of the Gateway API are missing, or are too old.")
 	codeGatewayNotProgrammed = problem.DeclareForCluster("gateway-not-programmed", problem.Warning, "Gateway is not programmed",
-		"A Gateway or one of its listeners [does not work](../ingress/set-up.md#when-a-gateway-is-not-programmed). The first 20 are listed.")
+		"A Gateway or one of its listeners [does not work](../ingress/set-up.md#when-a-gateway-is-not-programmed).")
 	codeIngressInUse = problem.DeclareForCluster("ingress-in-use", problem.Warning, "Gateways are still in use",
-		"Gateways remain, and `uninstall`, `unlink` or `install --ingress=false` is about to stop serving them.")
+		"Gateways remain, and the command is about to stop serving them.")
 )
 
 // Check names the examination of the ingress controller.

@@ -14,14 +14,13 @@ import (
 
 var (
 	codePublicDNSNotListening = problem.Declare("public-dns-not-listening", problem.Error, "Public DNS port cannot be opened",
-		"The replica cannot open an address in `publicDNS.listen`. It keeps trying, and everything else works.")
+		"The replica cannot open an address in `publicDNS.listen`.")
 	codePublicNameRefused = problem.Declare("public-name-refused", problem.Warning, "Host name is not published",
 		"A host name of a Gateway is in the public zone, but [is not published](../ingress/global-failover.md#who-may-use-a-host-name).")
 	codePublicDNSUnknownRegion = problem.Declare("public-dns-unknown-region", problem.Warning, "Public DNS names an unknown region",
-		"`publicDNS.clients` lists a region that is not in the federation.")
+		"`publicDNS.clients` lists an unknown region.")
 	codePublicGatewayDegraded = problem.Declare("public-gateway-degraded", problem.Warning, "Gateway has no valid public certificate",
-		"An Envoy is ready, but its certificate for a public host name is missing, has expired or is for other names. [Public "+
-			"DNS](ingress.md#the-health-of-a-gateway) leads to it only if no other gateway works.")
+		"An Envoy is ready, but its certificate for a public host name is missing, has expired or is for other names.")
 	codePublicAddressShared = problem.Declare("public-address-shared", problem.Warning, "Regions share a public address",
 		"Several regions publish the `addresses` of one Gateway, so public DNS [cannot choose a "+
 			"region](ingress.md#public-addresses).")

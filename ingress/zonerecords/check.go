@@ -10,7 +10,7 @@ import (
 )
 
 var codePublicRecordRefused = problem.Declare("public-record-refused", problem.Warning, "DNSRecord is not served",
-	"A [DNSRecord](../ingress/acme.md#static-records) is not served. The finding gives the reason.")
+	"A [DNSRecord](../ingress/acme.md#static-records) is not served.")
 
 type snapshot struct{ table *Table }
 

@@ -20,15 +20,14 @@ import (
 )
 
 var codeNotKept = problem.DeclareForCluster("name-not-kept", problem.Error|problem.Warning, "Service does not keep its name",
-	"A ServiceExport asks to [keep the Service's name](services.md#kept-names), but that is refused, is not in effect yet, or "+
-		"is in effect only in the form `overflow`, or the name has nowhere to fail over to. It is an error if the name no longer follows its pods.")
+	"A Service's name is not [kept](services.md#kept-names) as its ServiceExport asks, or has nowhere to fail over to.")
 
 var codeHeld = problem.DeclareForCluster("name-held", problem.Error, "Service does not follow its pods",
 	"A Service's selector has [federator's key](services.md#the-full-form), and no replica is ready to list its endpoints or to remove the key.")
 
 var codeSharesData = problem.DeclareForCluster("kept-name-has-data", problem.Warning, "Service with its own data fails over",
-	"A Service of a StatefulSet, of pods with volume claims, or of `kube-system` [keeps its name](../failover/keep-name.md#services-with-data), and "+
-		"nobody has confirmed that other clusters have the same data. While its pods restart, its calls go to theirs.")
+	"A Service that may have its own data [keeps its name](../failover/keep-name.md#services-with-data), so its calls can reach that of "+
+		"another cluster.")
 
 // unprocessed explains an export without the condition.
 const unprocessed = "the ServiceExport is not valid, or no replica has processed it"

@@ -33,7 +33,7 @@ import (
 
 var (
 	codeProbe = problem.DeclareForCluster("probe", problem.Error, "Test call failed",
-		"A step of [`check --probe`](../install/kubernetes.md#try-real-calls) failed. The problem names the step.")
+		"A step of [`check --probe`](../install/kubernetes.md#try-real-calls) failed.")
 	codeProbeLeftover = problem.DeclareForCluster("probe-leftover", problem.Warning, "Test namespace was not deleted",
 		"The namespace of `check --probe` could not be deleted.")
 )

@@ -11,7 +11,7 @@ import (
 )
 
 var codeNodeUnreachable = problem.Declare("node-unreachable", problem.Warning, "Node does not answer",
-	"A [node does not answer](failover.md#dead-nodes), so its endpoints are withdrawn, although Kubernetes still lists its pods as ready.")
+	"A [node does not answer](failover.md#dead-nodes), so its endpoints are withdrawn.")
 
 // Snapshot has the withdrawn pods of each service. The slices are never modified.
 type Snapshot map[catalog.ServiceName][]Pod

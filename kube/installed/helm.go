@@ -10,8 +10,7 @@ import (
 )
 
 var codeHelm = problem.DeclareForCluster("helm", problem.Error|problem.Warning, "Helm manages the installation",
-	"The installation comes from the [Helm chart](../install/helm.md), so `install` and `uninstall` do not change it. For `unlink`, it is "+
-		"a warning that a sync would start the replicas again.")
+	"The installation comes from the [Helm chart](../install/helm.md), so `install` and `uninstall` do not change it.")
 
 // The Helm chart owns the objects of its installation. The commands do not apply or delete them,
 // because Helm, Argo CD or Flux would revert the change or fail at the next upgrade.

@@ -12,8 +12,7 @@ import (
 )
 
 var codeHostNameUnresolved = problem.Declare("host-name-unresolved", problem.Error|problem.Warning, "Endpoint's host name does not resolve",
-	"The [host name of an endpoint](objects.md#host-names) does not resolve. It keeps its last addresses (warning), or has "+
-		"none (error).",
+	"The [host name of an endpoint](objects.md#host-names) does not resolve.",
 	problem.HurtsAsError)
 
 // Feature runs the resolver of applied services. file is nil if the replica has no services file.

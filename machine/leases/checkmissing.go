@@ -15,12 +15,10 @@ import (
 var (
 	codeServiceLost = problem.Declare("service-lost", problem.Error|problem.Warning|problem.Info, "Service has lost its last instance",
 		"The last program of a service in a cluster has [crashed, or its machine has stopped renewing its "+
-			"lease](machines.md#when-a-service-has-no-endpoint). It is a warning if other clusters serve it. It is information after "+
-			"an hour.",
+			"lease](machines.md#when-a-service-has-no-endpoint).",
 		problem.HurtsAsError, problem.ServerFault)
 	codeCheckNeverPassed = problem.Declare("check-never-passed", problem.Error|problem.Warning|problem.Info, "Health check has never passed",
-		"A machine [does not register a service](machines.md#when-a-service-has-no-endpoint), because its check has never passed. "+
-			"It is an error if no other endpoint is healthy, unless the service is new.",
+		"A machine [does not register a service](machines.md#when-a-service-has-no-endpoint), because its check has never passed.",
 		problem.HurtsAsError, problem.ServerFault)
 )
 

@@ -14,7 +14,7 @@ var (
 		"Every endpoint of a service is in [maintenance](../failover/evacuate.md#take-a-server-out-for-maintenance).",
 		problem.HurtsAsError, problem.ServerFault)
 	codeMaintenanceUnused = problem.Declare("maintenance-unused", problem.Warning, "Maintenance selects no endpoint",
-		"A maintenance selects no endpoint. The machine is down for the work, or has been removed.")
+		"A maintenance selects no endpoint.")
 )
 
 // Snapshot has the entries of one moment.

@@ -16,14 +16,13 @@ import (
 
 var (
 	codeNetworkWithoutGateway = problem.Declare("network-without-gateway", problem.Error, "Network has no gateway",
-		"There are several [networks](../install/networks.md), and one has no gateway. No call enters or leaves it.",
+		"There are several [networks](../install/networks.md), and one has no gateway.",
 		problem.HurtsAsError)
 	codeGatewayUnadvertised = problem.Declare("gateway-unadvertised", problem.Error|problem.Warning, "Gateway has no address",
-		"A gateway has no address for other networks, usually because its load balancer is pending. It is an error if no gateway "+
-			"of the region has one.",
+		"A gateway has no address for other networks, usually because its load balancer is pending.",
 		problem.HurtsAsError)
 	codeGatewayUnreachable = problem.Declare("gateway-unreachable", problem.Warning|problem.Info, "Gateway is unreachable",
-		"A gateway that this region uses does not answer probes. It gets no traffic. It is information for the first 15 s.",
+		"A gateway that this region uses does not answer probes.",
 		problem.Timeout, problem.OfPlace)
 	codeNoReadyGateway = problem.Declare("no-ready-gateway", problem.Error, "No gateway is ready",
 		"All gateways that this region uses are unreachable or draining.",
@@ -31,8 +30,7 @@ var (
 	codeSingleGateway = problem.Declare("single-gateway", problem.Info, "Region has only one gateway",
 		"This region has one gateway, so calls between networks fail whenever it stops.")
 	codePathDown = problem.Declare("path-down", problem.Error, "Path to a region is down",
-		"No local gateway [reaches the gateways of a region](networks.md#failures). Check those gateways, their load balancer, and "+
-			"the [firewalls](../install/networks.md#firewall-rules).",
+		"No local gateway [reaches the gateways of a region](networks.md#failures).",
 		problem.HurtsAsError, problem.Timeout, problem.OfPlace)
 )
 

@@ -13,7 +13,7 @@ import (
 
 var (
 	codeExternalServiceRejected = problem.Declare("external-service-rejected", problem.Warning, "ExternalService is rejected",
-		"An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts). The finding gives the reason.")
+		"An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts).")
 	codeExternalHostUnresolved = problem.Declare("external-host-unresolved", problem.Warning, "External host does not resolve",
 		"The replica cannot resolve a host of an [ExternalService](access.md#protocols-of-external-services) whose addresses the sidecars need.",
 		problem.HurtsAsWarning)

@@ -18,8 +18,7 @@ import (
 
 var (
 	codeEgressGatewayDown = problem.Declare("egress-gateway-down", problem.Error|problem.Warning, "Egress gateway is down",
-		"A region of an [EgressGateway](../mesh/egress-gateways.md) has no working Envoy. It is an error if calls fail, and a "+
-			"warning if they leave through another region, or if no ExternalService names the gateway.")
+		"A region of an [EgressGateway](../mesh/egress-gateways.md) has no working Envoy.")
 	codeEgressGatewayAbsent = problem.Declare("egress-gateway-absent", problem.Error, "Region has no egress gateway",
 		"A region has sidecars that need an [EgressGateway](../mesh/egress-gateways.md), but the gateway does not list the region "+
 			"and has no `failover`.")

@@ -21,7 +21,7 @@ import (
 )
 
 var codeCaptureIncomplete = problem.DeclareForCluster("capture-incomplete", problem.Warning|problem.Info, "Capture rules are incomplete",
-	"The kernel of some nodes lacks a part of nftables, so their pods' capture rules [lack a protection](../install/providers.md#kernels).")
+	"The kernel of some nodes [lacks a part of nftables](../install/providers.md#kernels).")
 
 // maxKernels limits the logs that are read.
 const maxKernels = 10

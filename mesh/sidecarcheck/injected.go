@@ -19,8 +19,7 @@ import (
 )
 
 var codeInjected = problem.DeclareForCluster("injected", problem.Warning, "Sidecars are still in use",
-	"Pods have sidecars, or namespaces ask for them, and `uninstall`, `unlink` or `install --sidecars=false` is about to stop "+
-		"serving them.")
+	"Pods have sidecars, or namespaces ask for them, and the command is about to stop serving them.")
 
 // injectedFacts say what would be affected if the replicas no longer served sidecars.
 type injectedFacts struct {

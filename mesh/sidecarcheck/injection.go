@@ -22,23 +22,19 @@ import (
 
 var (
 	codeSidecar = problem.DeclareForCluster("sidecar", problem.Error|problem.Warning, "Sidecar is not running",
-		"A sidecar of `federator mesh` cannot pull its image, crashes, or does not listen. Or an injected sidecar is not ready, in "+
-			"a pod that is over two minutes old.")
+		"A sidecar cannot pull its image, crashes, or is not ready.")
 	codeSidecarMissing = problem.DeclareForCluster("sidecar-missing", problem.Warning, "Pod has no sidecar",
-		"A pod should have a [sidecar](../mesh/injection.md#which-pods-get-a-sidecar), but was created without one. The problem has the "+
-			"restart command.")
+		"A pod should have a [sidecar](../mesh/injection.md#which-pods-get-a-sidecar), but was created without one.")
 	codeSidecarLabel = problem.DeclareForCluster("sidecar-label", problem.Warning, "Injection label is invalid",
 		"The label `federator.dev/inject` of a namespace or a pod is neither `enabled` nor `disabled`.")
 	codeSidecarRefused = problem.DeclareForCluster("sidecar-refused", problem.Error, "Pods cannot be created",
-		"A Deployment cannot create pods, because the webhook refuses them or cannot be reached, or a policy refuses their "+
-			"sidecar. For other workloads, see their Events.")
+		"A Deployment cannot create pods, because the webhook refuses them or cannot be reached, or a policy refuses their sidecar.")
 	codeSidecarOld = problem.DeclareForCluster("sidecar-old", problem.Info, "Sidecar is from another release",
-		"Another release injected a pod. Its sidecar keeps working, and the problem has the restart command.")
+		"Another release injected a pod.")
 	codeSidecarsDisabled = problem.DeclareForCluster("sidecars-disabled", problem.Warning, "Sidecars are disabled",
 		"A namespace has the label `federator.dev/inject=enabled`, but the installation injects no sidecars.")
 	codeSidecarsUnknown = problem.DeclareForCluster("sidecars-unknown", problem.Info, "Sidecars were not fully checked",
-		"Sidecars were not fully checked, because the user of the context lacks a permission, or there are over 5,000 pods with or "+
-			"without one.")
+		"Sidecars were not fully checked, because a permission is missing, or there are over 5,000 pods.")
 	codeWebhook = problem.DeclareForCluster("webhook", problem.Error|problem.Warning, "Injection webhook does not work",
 		"The webhook that injects sidecars is missing, [cannot be reached](../install/providers.md#the-webhook), has no valid `caBundle`, or "+
 			"has another `failurePolicy` than `Fail`.")

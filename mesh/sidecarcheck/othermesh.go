@@ -14,8 +14,8 @@ import (
 )
 
 var codeTwoMeshes = problem.DeclareForCluster("two-meshes", problem.Warning, "Two meshes inject into the same pods",
-	"A namespace or a pod asks for a federator sidecar, and also belongs to Istio or Linkerd. New pods then get [no federator "+
-		"sidecar](../mesh/injection.md#which-pods-get-a-sidecar).")
+	"A namespace or a pod gets [no federator sidecar](../mesh/injection.md#which-pods-get-a-sidecar), because it also belongs to Istio or "+
+		"Linkerd.")
 
 // examineOtherMeshes reports each namespace in which federator and another mesh both claim pods, even before it has any.
 func (in *injectionFacts) examineOtherMeshes(e *feature.Examination, facts *installed.Facts) {

@@ -15,12 +15,10 @@ import (
 
 var (
 	codeSidecarStranded = problem.DeclareForCluster("sidecar-stranded", problem.Error, "Sidecar cannot reach the replicas",
-		"A sidecar cannot reach the replicas: sidecars are disabled, the pod was injected for another cluster, or [its address of "+
-			"the replicas](../mesh/injection.md#reinstalling) cannot be restored. It keeps its last endpoints and policies, and enforces no "+
-			"later change. The problem has the restart command.")
+		"A sidecar [cannot reach the replicas](../mesh/injection.md#reinstalling), and keeps its last endpoints and policies until its pod is "+
+			"replaced.")
 	codeSidecarDisconnected = problem.DeclareForCluster("sidecar-disconnected", problem.Warning, "Sidecar is disconnected",
-		"A running sidecar is connected to no replica, so it enforces no later change of a policy. That is normal for up to a "+
-			"minute after the replicas have restarted.")
+		"A running sidecar is connected to no replica. That is normal for a minute after the replicas have restarted.")
 )
 
 // lookAtConnections asks a replica which sidecars are connected in its region.

@@ -12,8 +12,7 @@ import (
 )
 
 var codeAddressOverlap = problem.Declare("address-overlap", problem.Warning, "Clusters have overlapping addresses",
-	"Two Kubernetes clusters of one network have overlapping pod CIDRs or node addresses. Clients may reach the wrong pod. Put "+
-		"the clusters into [separate networks](../install/networks.md).")
+	"Two Kubernetes clusters of one [network](../install/networks.md) have overlapping pod CIDRs or node addresses.")
 
 // clusterPrefix is an address range of a cluster, such as a pod CIDR. check compares the ranges of all clusters for overlaps.
 type clusterPrefix struct {

@@ -22,11 +22,9 @@ var (
 	codeEndpointClaimedTwice = problem.Declare("endpoint-claimed-twice", problem.Warning, "Two clusters export the same endpoint",
 		"Two clusters of one [network](../install/networks.md) export the same address and port for a service.")
 	codeClientNetworkClaimedTwice = problem.Declare("client-network-claimed-twice", problem.Warning, "Two clusters list the same client network",
-		"The services files of two clusters of one network list the same client network. Its clients get different answers in "+
-			"different regions.")
+		"The services files of two clusters of one network list the same client network.")
 	codeSameServicesFile = problem.Declare("same-services-file", problem.Warning, "Two regions have the same endpoints",
-		"Clusters in two regions have the same endpoints, probably from the same services file. A failover would reach the same "+
-			"machines.")
+		"Clusters in two regions have the same endpoints, probably from the same services file.")
 )
 
 // checkEndpointAddresses reports endpoints that other machines cannot reach, and endpoints or client

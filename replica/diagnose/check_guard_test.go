@@ -115,15 +115,17 @@ func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	}
 }
 
-// documentedCodes returns the codes in the first column of the manual's table of problems.
+var problemItem = regexp.MustCompile("(?m)^- `([a-z-]+)`: ")
+
+// documentedCodes returns the codes in the manual's lists of problems.
 func documentedCodes(t *testing.T) (codes []string) {
 	t.Helper()
 	page := manual.Section(t, "../../docs/reference/problems.md", "## Problems of the federation")
-	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]+)\\|").FindAllStringSubmatch(page, -1) {
-		codes = append(codes, regexp.MustCompile(`[a-z][a-z0-9-]*`).FindAllString(cell[1], -1)...)
+	for _, item := range problemItem.FindAllStringSubmatch(page, -1) {
+		codes = append(codes, item[1])
 	}
 	if len(codes) < 80 {
-		t.Fatalf("expected the table of problems in docs/reference/problems.md, found only %q", codes)
+		t.Fatalf("expected the lists of problems in docs/reference/problems.md, found only %q", codes)
 	}
 	return codes
 }

@@ -16,7 +16,7 @@ import (
 
 var (
 	codeImportsUnanswered = problem.Declare("imports-unanswered", problem.Warning, "API server does not respond",
-		"The API server has not responded for 10 s. Existing [imports](../../kube/DESIGN.md#the-import-writer) stay unchanged.")
+		"The API server has not responded for 10 s.")
 	codeImportsRefused = problem.Declare("imports-refused", problem.Error, "Replica may not write imports",
 		"A replica may not become the writer of the imports, because a role or binding is missing.")
 	codeImportsUnwritten = problem.Declare("imports-unwritten", problem.Warning, "Imports are not written",
@@ -25,8 +25,7 @@ var (
 		"For a minute, the writer has skipped imports that were written from [newer data than it "+
 			"has](../../kube/DESIGN.md#the-import-writer).")
 	codeImportsRejected = problem.Declare("imports-rejected", problem.Error, "Import is refused",
-		"The API server keeps refusing a write for a service, so its clients in the cluster have no endpoints, or outdated ones. The "+
-			"message has its reason, such as a quota or an admission policy.")
+		"The API server keeps refusing the writes of an import, so its endpoints are missing or outdated.")
 	codeImportsForeign = problem.Declare("imports-foreign", problem.Warning, "Name of an import is taken",
 		"An object that federator did not create has a name that an import needs.")
 	codeImportsContested = problem.Declare("imports-contested", problem.Warning, "Imports are being reverted",

@@ -12,10 +12,9 @@ var (
 	codeLimitNear = problem.Declare("limit-near", problem.Warning, "Supported limit is nearly reached",
 		"The federation has more than 90 % of a [supported limit](limits.md#size-of-a-federation).")
 	codeLimitReached = problem.Declare("limit-reached", problem.Warning, "Supported limit is reached",
-		"The federation has reached a [supported limit](limits.md#size-of-a-federation). Existing data keeps working, and further growth is "+
-			"refused.")
+		"The federation has reached a [supported limit](limits.md#size-of-a-federation).")
 	codeSizeUntested = problem.Declare("size-untested", problem.Warning, "Federation is larger than any that was tested",
-		"The federation exceeds [the largest size that has run](limits.md#size-of-a-federation) as a whole. Nothing is refused.")
+		"The federation exceeds [the largest size that has run](limits.md#size-of-a-federation) as a whole.")
 )
 
 // checkLimits reports each supported limit, such as the number of services, that is reached or nearly reached.

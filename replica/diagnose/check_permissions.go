@@ -8,8 +8,7 @@ import (
 )
 
 var codeKubernetesRights = problem.Declare("kubernetes-rights", problem.Error, "Kubernetes permission is missing",
-	"The API server denies a replica a [permission](../operate/recover-source.md#missing-crds-or-permissions) that it needs. The problem "+
-		"names the verb, resource and API group, and the role that grants it.")
+	"The API server denies a replica a [permission](../operate/recover-source.md#missing-crds-or-permissions) that it needs.")
 
 // MissingRight is a permission that the API server denies to this replica.
 type MissingRight struct {

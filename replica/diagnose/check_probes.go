@@ -6,9 +6,8 @@ import (
 )
 
 var codeHealthChecksBlocked = problem.Declare("health-checks-blocked", problem.Warning, "Health checks cannot run",
-	"In the last 30 s, a health check could not run because of a [local "+
-		"error](../operate/recover-replica.md#something-on-the-replicas-machine-fails), such as too many open files. Endpoints keep their last "+
-		"health.")
+	"Health checks cannot run because of a [local error](../operate/recover-replica.md#something-on-the-replicas-machine-fails), such as too "+
+		"many open files.")
 
 // checkProbes reports health checks that cannot run because of a problem on the machine.
 func (v *View) checkProbes() []feature.Problem {

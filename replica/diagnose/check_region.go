@@ -32,8 +32,7 @@ var (
 	codeFewReplicas = problem.Declare("few-replicas", problem.Warning, "Region has too few replicas",
 		"The region has fewer than three replicas, and cannot tolerate the loss of a voter.")
 	codeFewVoters = problem.Declare("few-voters", problem.Warning|problem.Info, "Region has too few voters",
-		"The region has three replicas or more, but fewer than three of them vote. That is normal for a minute after a replica has "+
-			"joined.",
+		"Fewer than three of the region's replicas vote. That is normal for a minute after a join.",
 		problem.Timeout, problem.OfRaft)
 	codeClusterHoldsQuorum = problem.Declare("cluster-holds-quorum", problem.Warning, "Quorum depends on one cluster",
 		"The region would [lose its quorum if one cluster failed](../operate/clusters.md#voters).")

@@ -18,8 +18,7 @@ var (
 		"The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed by reusing the name of a removed "+
 			"region.")
 	codeRootOpen = problem.Declare("root-open", problem.Warning, "Every region can obtain the root",
-		"The authority region was set to trust all regions, so the admins of any region can [reach the root's "+
-			"keys](security.md#who-can-reach-the-roots-keys).")
+		"The admins of any region can [reach the root's keys](security.md#who-can-reach-the-roots-keys).")
 	codeObjectUnsigned = problem.Declare("object-unsigned", problem.Warning, "Object is not signed",
 		"A region replicates an object that the writing region has not [signed](security.md#signed-objects).")
 )

@@ -11,12 +11,10 @@ import (
 
 var (
 	codeAddressUnreached = problem.Declare("address-unreached", problem.Warning, "Replica's address is unreachable",
-		"Another replica of the region cannot reach this address over TCP or UDP. A firewall blocks it, the address is wrong, or "+
-			"the replica has [moved](configuration.md#when-a-replicas-address-changes). Addresses are tested when a replica starts and "+
-			"when they change.",
+		"Another replica of the region cannot reach this address, because of a firewall, or because the address is wrong.",
 		problem.Timeout)
 	codeUDPBlocked = problem.Declare("udp-blocked", problem.Warning, "UDP between replicas is blocked",
-		"A firewall blocks UDP between replicas. Health changes and membership use TCP meanwhile, so nothing is lost.",
+		"A firewall blocks UDP between replicas.",
 		problem.Timeout)
 )
 

@@ -18,7 +18,7 @@ import (
 )
 
 var codeReplicaUnchecked = problem.Declare("replica-unchecked", problem.Warning, "Replica was not checked",
-	"Another replica of the region did not answer, or sent too many problems. Run `check` on that replica.",
+	"Another replica of the region did not answer, or sent too many problems.",
 	problem.Timeout)
 
 const (

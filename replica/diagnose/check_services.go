@@ -20,17 +20,17 @@ var (
 		"No replica of a cluster is running, so its endpoints are not checked.",
 		problem.Timeout, problem.OfPlace)
 	codeServiceConflict = problem.Declare("service-conflict", problem.Warning, "Exports of a service conflict",
-		"Clusters export a service with different properties. The oldest export takes precedence.")
+		"Clusters export a service with different properties.")
 	codeNoEndpoints = problem.Declare("no-endpoints", problem.Info, "Service has no endpoints",
 		"A cluster exports a service without endpoints, as after a scale to zero.")
 	codeHealthUnknown = problem.Declare("health-unknown", problem.Warning, "Endpoint health is unknown",
 		"None of a service's endpoints has a result 20 s after its first health check was due.",
 		problem.OfEndpoints)
 	codeNoHealthyEndpoint = problem.Declare("no-healthy-endpoint", problem.Error|problem.Info, "No endpoint is healthy",
-		"A service has no healthy endpoint in any region. It is information while [a new service](signals.md#health) starts.",
+		"A service has no healthy endpoint in any region.",
 		problem.HurtsAsError, problem.OfEndpoints, problem.ServerFault)
 	codeNoHealthyEndpointInRegion = problem.Declare("no-healthy-endpoint-in-region", problem.Warning, "No endpoint in a region is healthy",
-		"All endpoints of a service in one region are unhealthy. Other regions serve its clients.")
+		"All endpoints of a service in one region are unhealthy.")
 )
 
 // checkSources reports sources that cannot be read, and clusters in which no replica runs health checks.

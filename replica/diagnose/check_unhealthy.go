@@ -13,7 +13,7 @@ import (
 
 // The severity is info, so that check still exits with 0: endpoints are routinely unhealthy while their pods start.
 var codeEndpointUnhealthy = problem.Declare("endpoint-unhealthy", problem.Info, "Some endpoints are not healthy",
-	"Some endpoints of a service are unhealthy or degraded, and others serve. The service is [degraded](signals.md#health).")
+	"Some endpoints of a service are unhealthy or degraded, and others serve.")
 
 // unhealthyEndpoints reports single failing endpoints. It skips regions that are unreachable or fail as a whole.
 func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) []feature.Problem {

@@ -20,8 +20,8 @@ var (
 	codeWriteRefused = problem.Declare("write-refused", problem.Error, "Another region's write was rejected",
 		"This region rejects an object from another region, usually because [clocks are wrong](../operate/recover-replica.md#clocks-are-wrong).")
 	codeWriteAfterDeletion = problem.Declare("write-after-deletion", problem.Warning, "A deleted operator has written an object",
-		"An operator wrote an object in a region that did not know of the operator's deletion, such as one [from a copy]"+
-			"(../operate/recover-replica.md#a-data-directory-from-a-copy). The report ends after a day, unless the object is an operator.")
+		"An operator wrote an object in a region that did not know of the operator's deletion, such as one [from a "+
+			"copy](../operate/recover-replica.md#a-data-directory-from-a-copy).")
 	codeWriteAhead = problem.Declare("write-ahead", problem.Warning, "An end is dated by a wrong clock",
 		"An evacuation or a maintenance was written under [a clock that was ahead](../operate/recover-replica.md#clocks-are-wrong), and may end late.")
 )

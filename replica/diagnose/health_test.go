@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/federator/federator/catalog"
@@ -99,8 +100,9 @@ func expectUnhealthyParts(t *testing.T, result *health.Result, p *pb.Problem) {
 func documentedErrors(t *testing.T) (codes []string) {
 	t.Helper()
 	page := manual.Section(t, "../../docs/reference/problems.md", "## Problems of the federation")
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| error").FindAllStringSubmatch(page, -1) {
-		codes = append(codes, row[1])
+	errorItems, _, _ := strings.Cut(page, "\n### Warnings\n")
+	for _, item := range problemItem.FindAllStringSubmatch(errorItems, -1) {
+		codes = append(codes, item[1])
 	}
 	if len(codes) < 40 {
 		t.Fatalf("expected the errors of docs/reference/problems.md, found only %q", codes)

@@ -15,8 +15,7 @@ import (
 )
 
 var codeWorkloadCertificateInvalid = problem.Declare("workload-certificate-invalid", problem.Error, "Server's certificate is invalid",
-	"In a handshake of `check`, a server that requires mTLS presents a certificate that has expired, is not trusted, or is for "+
-		"an identity that its service does not list.",
+	"A server's certificate has expired, is not trusted, or is for an identity that its service does not list.",
 	problem.HurtsAsError)
 
 // Verifier checks a certificate chain; see [identity.Verifier].

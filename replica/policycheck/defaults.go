@@ -26,8 +26,7 @@ var (
 	codeDefaultInvalid = problem.Declare("default-invalid", problem.Error, "Default policy is invalid",
 		"A [FederationPolicy or NamespacePolicy](../mesh/defaults.md) is invalid, or an EgressPolicy denies nothing.")
 	codeDefaultIneffective = problem.Declare("default-ineffective", problem.Error|problem.Warning, "Part of a default policy has no effect",
-		"A [FederationPolicy or NamespacePolicy](../mesh/defaults.md) names a region that does not exist (error), differs between clusters, "+
-			"or has an exemption or a rule that another policy overrules.")
+		"A [default](../mesh/defaults.md) names an unknown region, differs between clusters, or is partly overruled by another policy.")
 	codeMTLSIdentitiesMissing = problem.Declare("mtls-identities-missing", problem.Error, "Service lists no identities for mTLS",
 		"A default makes xDS servers strict, and their service lists no identities, so its clients use plaintext and are refused.")
 )

@@ -20,11 +20,8 @@ import (
 )
 
 var codeMTLSNotEnforced = problem.Declare("mtls-not-enforced", problem.Error|problem.Warning, "mTLS is not enforced",
-	"A port that requires mTLS answers in plaintext or asks for no client certificate (error), or does not answer a TLS "+
-		"handshake (warning). Each `check` tries handshakes for up to 3 seconds with a random sample of the region's healthy "+
-		"endpoints: up to 16 for each port and cluster, and 1,024 in total. It is also a warning if a "+
-		"[default](../mesh/defaults.md) requires mTLS, and an exported service has healthy endpoints in this region that have no "+
-		"sidecar and do not use xDS. They accept plaintext.",
+	"A port that should require mTLS accepts plaintext, asks for no client certificate, or answers no handshake. `check` tests a sample of "+
+		"the endpoints.",
 	problem.HurtsAsWarning)
 
 // The limits of the TLS handshakes that one check tries.

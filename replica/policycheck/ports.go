@@ -16,14 +16,12 @@ import (
 
 var (
 	codeAccessBackendDenies = problem.Declare("access-backend-denies", problem.Error, "Route's backend denies all callers",
-		"The access policies of [a route's backend](access.md#backends-of-routes) allow nobody, so the requests that are routed to "+
-			"it fail.",
+		"The access policies of [a route's backend](access.md#backends-of-routes) allow nobody.",
 		problem.HurtsAsError)
 	codeAccessDryRun = problem.Declare("access-dry-run", problem.Warning, "Dry run would deny a caller",
 		"A [dry run](../mesh/access.md#dry-runs) would deny a workload that has called the service in the last hour.")
 	codeAccessNotEnforced = problem.Declare("access-not-enforced", problem.Error|problem.Warning, "Access policy is not enforced",
-		"An AccessPolicy governs a service, and a healthy endpoint in this region is not connected to xDS as a server. "+
-			"It is an error if the policy names the service, and no server enforces it.")
+		"An AccessPolicy governs a service, and a healthy endpoint in this region is not connected to xDS as a server.")
 	codeAccessForeignBackend = problem.Declare("access-foreign-backend", problem.Warning, "Access policies do not cover a backend",
 		"A service has access policies and routes to [another namespace](access.md#other-namespaces), where they do not apply.")
 	codeMTLSBackendDirectCalls = problem.Declare("mtls-backend-direct-calls", problem.Warning, "Direct calls to a backend fail",
@@ -32,8 +30,8 @@ var (
 )
 
 var codeMTLSSharedServers = problem.Declare("mtls-shared-servers", problem.Error|problem.Warning, "mTLS policy affects another service",
-	"An mTLS policy also applies to [the servers of another service](access.md#services-that-share-an-identity-and-a-port). They "+
-		"reject that service's plaintext clients (error) or some of its allowed callers (warning).",
+	"An mTLS policy also applies to [the servers of another service](access.md#services-that-share-an-identity-and-a-port), which reject "+
+		"some of its clients.",
 	problem.HurtsAsWarning)
 
 var codeMTLSNotOffered = problem.Declare("mtls-not-offered", problem.Error, "Cluster lists no identity for mTLS",

@@ -28,8 +28,7 @@ var (
 	codePolicyRefused = problem.Declare("policy-refused", problem.Warning, "Resolution policy has no effect",
 		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because its cluster may not export the service.")
 	codePolicyOverridden = problem.Declare("policy-overridden", problem.Warning|problem.Info, "Resolution policy is overridden",
-		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because an older one with other settings (warning) or "+
-			"an operator's policy takes precedence.")
+		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because an older one or an operator's takes precedence.")
 )
 
 // checkPolicies reports policies that are unreadable, refused or overridden, or that name unknown regions or

@@ -16,25 +16,23 @@ import (
 
 var (
 	codeRouteRejected = problem.Declare("route-rejected", problem.Warning, "Route is rejected",
-		"A [route](routes.md#precedence) has no effect on one of its services. The finding gives the reason.")
+		"A [route](routes.md#precedence) has no effect on one of its services.")
 	codeTrafficPolicyRejected = problem.Declare("traffic-policy-rejected", problem.Error|problem.Warning, "Traffic policy is rejected",
-		"A TrafficPolicy or TelemetryPolicy has no effect on one of its services. The finding gives the reason. "+
-			"It is an error if the target of a rate limit does not exist.")
+		"A TrafficPolicy or TelemetryPolicy has no effect on one of its services.")
 	codeRouteShadowed = problem.Declare("route-shadowed", problem.Warning, "Part of a route has no effect",
 		"A rule has no effect, because another one takes precedence.")
 	codeTrafficPolicyShadowed = problem.Declare("traffic-policy-shadowed", problem.Warning, "Part of a traffic policy has no effect",
 		"A section has no effect, because another one takes precedence, or the collector of a TelemetryPolicy is not exported.")
 	codeRouteWithoutBackend = problem.Declare("route-without-backend", problem.Error|problem.Warning, "Route has no usable backend",
-		"A backend of a route cannot be used, or a rule has none. It is an error if requests fail because of it.",
+		"A backend of a route cannot be used, or a rule has none.",
 		problem.HurtsAsError)
 	codeAccessPolicyRejected = problem.Declare("access-policy-rejected", problem.Error|problem.Warning, "Access policy is rejected",
-		"An AccessPolicy or a cluster's MTLSPolicy is invalid or not in effect. An invalid policy denies every request. "+
-			"It is also an error if no target exists.",
+		"An AccessPolicy or a cluster's MTLSPolicy is invalid or not in effect. An invalid policy denies every request.",
 		problem.HurtsAsError)
 	codeAccessPolicyIneffective = problem.Declare("access-policy-ineffective", problem.Error|problem.Warning, "Part of an access policy has no effect",
-		"A part of an AccessPolicy or of a cluster's MTLSPolicy does not do what it seems to. It is an error if a target does not exist.")
+		"A part of an AccessPolicy or of a cluster's MTLSPolicy does not do what it seems to.")
 	codeRouteOldReplica = problem.Declare("route-old-replica", problem.Error, "Old replica ignores routes and policies",
-		"A replica runs a release that ignores routes, access policies or defaults. Upgrade it.")
+		"A replica runs a release that ignores routes, access policies or defaults.")
 )
 
 // checkRoutes reports the routes and policies that do not take effect as they were written.
@@ -165,8 +163,8 @@ func replicasWithoutRoutes(facts *feature.Facts) (out []feature.Problem) {
 }
 
 var codeRateLimitWithoutMTLS = problem.Declare("rate-limit-without-mtls", problem.Warning, "Rate limit is not enforced",
-	"A TrafficPolicy has [limits by caller or for the region](../mesh/traffic-policies.md#rate-limits), but the service does not require mTLS, "+
-		"so its servers do not enforce them.")
+	"[Limits by caller or for the region](../mesh/traffic-policies.md#rate-limits) are not enforced, because the service does not require "+
+		"mTLS.")
 
 // callerLimitsWithoutMTLS reports the rate limits by caller, and the regional ones, that no server can enforce.
 func callerLimitsWithoutMTLS(facts *feature.Facts) (out []feature.Problem) {

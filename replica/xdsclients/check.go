@@ -9,9 +9,7 @@ import (
 )
 
 var codeXDSClientLost = problem.Declare("xds-client-lost", problem.Warning|problem.Info, "xDS client has not reconnected",
-	"A sidecar [has lost its connection](signals.md#faults-of-the-caller) to the replicas, or a client has not connected to another "+
-		"replica since its own [left the region](../operate/replicas.md#replace-a-replica). It keeps its last endpoints and policies. The "+
-		"report becomes information if the client may have stopped.")
+	"An xDS client has lost its connection to the replicas, and keeps its last endpoints and policies.")
 
 const (
 	// reportAfter is how long a client may take to find another replica.

@@ -10,8 +10,7 @@ import (
 )
 
 var codeBootstrapRefused = problem.Declare("bootstrap-refused", problem.Error, "Envoy's bootstrap is too old",
-	"The replicas refuse an Envoy whose bootstrap is [from a release before 0.7.0](../install/upgrade.md#old-bootstraps). "+
-		"It keeps its last configuration.")
+	"The replicas refuse an Envoy whose bootstrap is [from a release before 0.7.0](../install/upgrade.md#old-bootstraps).")
 
 // ReplaceBootstrap is the remedy for a bootstrap that the replicas refuse.
 const ReplaceBootstrap = "print the bootstrap again and restart Envoy, or restart the pod or the meshed program that it belongs to. " +

@@ -13,7 +13,7 @@ import (
 
 var codeXDSRootUntrusted = problem.Declare("xds-root-untrusted", problem.Error|problem.Info, "Client does not trust the replicas",
 	"A client rejects the certificate of the replicas, usually because its trust bundle has only [a root that is no longer "+
-		"trusted](../operate/stolen-key.md#what-to-do-after-a-taint). It is information if no workload is known at that address.",
+		"trusted](../operate/stolen-key.md#what-to-do-after-a-taint).",
 	problem.HurtsAsError)
 
 // Certificates lists, for "federator check", one replica's xDS clients whose certificate or trust bundle is outdated.

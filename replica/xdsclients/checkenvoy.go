@@ -17,8 +17,7 @@ var codeEnvoyUntested = problem.Declare("envoy-untested", problem.Warning, "Envo
 	"An Envoy is newer than [the tested release](feature-status.md#tested-versions), and may lack runtime guards that its bootstrap sets.")
 
 var codeEnvoyTooOld = problem.Declare("envoy-too-old", problem.Warning, "Envoy is older than the required release",
-	"An Envoy is older than [the required release](feature-status.md#tested-versions), or does not report its version. An older one "+
-		"ignores the settings that it does not know, also those of policies, and can reject all routes.")
+	"An Envoy is older than [the required release](feature-status.md#tested-versions), or does not report its version.")
 
 // checkEnvoyVersions reports the older Envoys of a replica as one problem, and the newer ones as another, because Envoys are
 // usually upgraded together.

@@ -18,11 +18,10 @@ var (
 	codeXDSRefused = problem.Declare("xds-refused", problem.Error, "Client rejects its configuration",
 		"An [xDS client](../clients/grpc.md) rejects its configuration.")
 	codeXDSStalled = problem.Declare("xds-stalled", problem.Error, "Client no longer follows xDS",
-		"A gRPC program has [stopped following xDS](sidecars.md#when-an-xds-client-loses-its-replica). Restart it with a new bootstrap.",
+		"A gRPC program has [stopped following xDS](sidecars.md#when-an-xds-client-loses-its-replica).",
 		problem.Timeout)
 	codeXDSCertificateRejected = problem.Declare("xds-certificate-rejected", problem.Error, "Workload's certificate is rejected",
-		"The replicas reject a workload's certificate, for example because it has expired. It keeps its last configuration, and "+
-			"its mTLS fails. Restart the pod, or issue a new certificate.",
+		"The replicas reject a workload's certificate, for example because it has expired.",
 		problem.HurtsAsError)
 	codeXDSKept = problem.Declare("xds-kept", problem.Warning, "Client keeps old configuration",
 		"A client keeps part of its earlier configuration, because the replica [has no data of another "+

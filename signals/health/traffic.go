@@ -13,8 +13,7 @@ import (
 
 var (
 	codeRequestsFailing = problem.Declare("requests-failing", problem.Error|problem.Warning, "Requests are failing",
-		"Clients report that more requests to a service fail than [its objective](../operate/observe.md#objectives) allows. It is an error if "+
-			"nearly all do. The message has the leading [cause](signals.md#causes).",
+		"Clients report that more requests to a service fail than [its objective](../operate/observe.md#objectives) allows.",
 		problem.HurtsAsWarning, problem.Symptom, problem.CountsCalls)
 	codeConnectionsFailing = problem.Declare("connections-failing", problem.Error|problem.Warning, "Connections are failing",
 		"Like `requests-failing`, for TCP connections.",
@@ -177,8 +176,7 @@ func checkOwnAnswers(to Destination, t Traffic) []feature.Problem {
 }
 
 var codeRequestsRejected = problem.Declare("requests-rejected", problem.Warning|problem.Info, "Service rejects nearly all requests",
-	"A service answers nearly all its requests with a 4xx status. It is a warning if it declares identities and is called in "+
-		"plaintext, because a server that expects TLS answers so.",
+	"A service answers nearly all its requests with a 4xx status.",
 	problem.HurtsAsWarning)
 
 // minRejected is how many recent requests must have got a 4xx status from the server.

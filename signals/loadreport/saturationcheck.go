@@ -20,8 +20,7 @@ var (
 		"A client steadily uses 80 % or more of a limit of its [circuit breaker](signals.md#saturation).",
 		problem.Symptom)
 	codeBreakerOverflowing = problem.Declare("breaker-overflowing", problem.Warning, "Circuit breaker refuses requests",
-		"A [circuit breaker](signals.md#saturation) has refused at least three requests or connections in the last minute, and "+
-			"some of them in the last 20 seconds.",
+		"A [circuit breaker](signals.md#saturation) keeps refusing requests or connections.",
 		problem.HurtsAsWarning, problem.Symptom)
 )
 

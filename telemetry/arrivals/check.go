@@ -18,8 +18,7 @@ import (
 )
 
 var codeStillCalled = problem.Declare("still-called", problem.Warning, "Clients call a withdrawn endpoint",
-	"A client [keeps calling](../clients/connections.md) an endpoint that is evacuated, drilled, in maintenance or unhealthy. Its calls "+
-		"will fail when the endpoint stops.")
+	"A client [keeps calling](../clients/connections.md) an endpoint that is evacuated, drilled, in maintenance or unhealthy.")
 
 // reportAfter is how long after a withdrawal a call is a problem.
 const reportAfter = Settle + 4*time.Second

@@ -14,8 +14,8 @@ import (
 )
 
 var codeEndpointFlapping = problem.Declare("endpoint-flapping", problem.Warning, "Some endpoints keep failing and coming back",
-	"An endpoint [has failed or crashed, and come back](../operate/observe.md#find-the-endpoint-that-fails), twice within a minute or three times "+
-		"within five. A clean stop does not count.",
+	"An endpoint [has failed or crashed, and come back](../operate/observe.md#find-the-endpoint-that-fails), twice within a minute or three "+
+		"times within five.",
 	problem.ServerFault)
 
 // Examine implements [feature.Snapshot].

@@ -17,7 +17,7 @@ import (
 )
 
 var codeEnvoyOverloaded = problem.Declare("envoy-overloaded", problem.Warning, "Sidecar or gateway is overloaded",
-	"New connections reach a sidecar or a gateway [faster than its CPU serves them](proxies.md#overload), so they wait or fail.")
+	"New connections reach a sidecar or a gateway [faster than its CPU serves them](proxies.md#overload).")
 
 const (
 	// listedFor lasts until an Envoy's next report, even if that is somewhat late.

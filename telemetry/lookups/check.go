@@ -20,8 +20,8 @@ import (
 )
 
 var codeLookupsFailing = problem.Declare("lookups-failing", problem.Warning, "Clients ask for a name in vain",
-	"DNS clients [keep asking](../operate/troubleshoot.md#a-name-does-not-resolve) for a service that was withdrawn or has no address "+
-		"for them, or for a name that is almost that of a service.",
+	"DNS clients [keep asking](../operate/troubleshoot.md#a-name-does-not-resolve) for a service that is withdrawn, misspelled, or has no "+
+		"address for them.",
 	problem.HurtsAsWarning, problem.Symptom)
 
 const (

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/test/support/manual"
 )
 
 const shipped = "../../deploy/monitoring/"
@@ -51,11 +53,11 @@ func TestEveryAlertHasARunbookAndATest(t *testing.T) {
 
 // The manual lists exactly the metrics that exist, which package docs tests.
 func TestRulesAndDashboardsUseOnlyMetricsThatExist(t *testing.T) {
-	manual := read(t, "../../docs/reference/metrics.md")
+	listed := manual.Metrics(t, "../../docs/reference/metrics.md")
 	metric := regexp.MustCompile(`[^:](federator_\w+?)(?:_bucket|_sum|_count)?\b`)
 	for _, file := range []string{"rules.yaml", "federation.json", "service.json"} {
 		for _, found := range metric.FindAllStringSubmatch(read(t, shipped+file), -1) {
-			if !strings.Contains(manual, "| `"+found[1]+"` |") {
+			if _, exists := listed[found[1]]; !exists {
 				t.Errorf("%s uses %s, which docs/reference/metrics.md does not list", file, found[1])
 			}
 		}

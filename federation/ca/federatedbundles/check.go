@@ -11,8 +11,7 @@ var (
 	codeBundleStale = problem.Declare("bundle-stale", problem.Warning, "Trust bundle cannot be fetched",
 		"No region can fetch the bundle of [another trust domain](../mesh/trust-domains.md#outages-and-root-rotation).")
 	codeBundleExpires = problem.Declare("bundle-expires", problem.Error|problem.Warning, "Trust bundle expires soon or has expired",
-		"The last root in the bundle of [another trust domain](../mesh/trust-domains.md#outages-and-root-rotation) expires within 30 days "+
-			"(warning) or has expired (error).")
+		"The last root of [another trust domain](../mesh/trust-domains.md#outages-and-root-rotation) expires within 30 days, or has expired.")
 	codeBundleForAll = problem.Declare("bundle-for-all", problem.Warning, "Every workload gets a partner's bundle",
 		"[Another trust domain](../mesh/trust-domains.md#fetch-a-partners-bundle) was added by release 0.7 or earlier without `--for`, "+
 			"so every workload still gets its bundle.")

@@ -24,15 +24,14 @@ var (
 	codeRenewalFailing = problem.Declare("renewal-failing", problem.Warning, "Certificate renewal fails",
 		"A replica cannot renew its [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon).")
 	codeIntermediateExpiring = problem.Declare("intermediate-expiring", problem.Error|problem.Warning, "Intermediate CA expires soon or has expired",
-		"A region's [intermediate CA](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has "+
-			"expired (error).")
+		"A region's [intermediate CA](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) expires soon, or has expired.")
 	codeRootExpiring = problem.Declare("root-expiring", problem.Error|problem.Warning, "Root CA expires soon or has expired",
-		"The [root CA](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) expires soon (warning) or has expired (error).")
+		"The [root CA](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) expires soon, or has expired.")
 	codePodsUnattested = problem.Declare("pods-unattested", problem.Warning, "Pod tokens cannot be verified",
 		"The API server does not review the tokens of [pods](../mesh/identities.md#in-a-pod), so they get no certificates.")
 	codePodsUnsigned = problem.Declare("pods-unsigned", problem.Warning, "Pods get no certificates",
-		"A [pod certificate](../mesh/identities.md#from-the-kubelet) or the trust bundle cannot be written, or the region's CA expires "+
-			"within an hour. New pods wait.")
+		"A [pod certificate](../mesh/identities.md#from-the-kubelet) or the trust bundle cannot be written, or the region's CA expires within an "+
+			"hour.")
 )
 
 // Snapshot is the state of the certificates of a replica, and of those of its cluster's pods, at one moment.

@@ -13,8 +13,7 @@ import (
 
 var (
 	codeTaintWaits = problem.Declare("taint-waits", problem.Error|problem.Warning, "Stolen CA is still trusted",
-		"[A taint is waiting](../operate/stolen-key.md#a-taint-waits), and the stolen CA is still trusted. [Workloads stay "+
-			"listed](../operate/stolen-key.md#what-to-do-after-a-taint) until their old certificates expire.")
+		"[A taint is waiting](../operate/stolen-key.md#a-taint-waits), and the stolen CA is still trusted.")
 	codeTaintedReplica = problem.Declare("tainted-replica", problem.Error, "Replica joined with a tainted credential",
 		"A replica that [a tainted credential admitted](../operate/stolen-key.md#credentials-created-with-a-stolen-ca) is still a member.")
 	codeTaintedChanges = problem.Declare("tainted-changes", problem.Info, "Changes by a tainted credential need a review",

@@ -22,8 +22,8 @@ import (
 )
 
 var codeMachineToken = problem.Declare("machine-token", problem.Warning|problem.Info, "Token does not admit new machines",
-	"New machines were refused because of [their token](../failover/machines.md#autoscaling-groups), or a group token that is in use expires soon. It is "+
-		"information if the token is unknown, or has expired without a refusal.")
+	"New machines were refused because of [their token](../failover/machines.md#autoscaling-groups), or a group token that is in use expires "+
+		"soon.")
 
 const (
 	// refusalsFor is how long a refusal is reported, unless a token is created to replace the refused one.

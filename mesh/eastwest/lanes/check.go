@@ -14,8 +14,7 @@ import (
 
 var (
 	codeLanesMissing = problem.Declare("lanes-missing", problem.Warning|problem.Info, "Remote endpoints have no lane",
-		"Remote endpoints have no [lane](networks.md#lanes). That is normal for a few seconds after an export, and a "+
-			"warning if this region cannot open lanes.")
+		"Remote endpoints have no [lane](networks.md#lanes). That is normal for a few seconds after an export.")
 	codeLanesExhausted = problem.Declare("lanes-exhausted", problem.Warning, "Region has run out of lanes",
 		"Remote endpoints have no lane, because the region is at the [limit](limits.md#separate-networks).")
 	codeServiceNotTunnelled = problem.Declare("service-not-tunnelled", problem.Info, "Gateways cannot carry a service",

@@ -43,6 +43,11 @@ func Row(cells ...string) string {
 	return row + "\n"
 }
 
+// Item returns an item of a list that explains a term.
+func Item(term, meaning string) string {
+	return "- " + term + ": " + strings.Join(strings.Fields(meaning), " ") + "\n"
+}
+
 // Header returns the first two lines of a table.
 func Header(titles ...string) string {
 	return Row(titles...) + strings.Repeat("|---", len(titles)) + "|\n"

@@ -3,7 +3,6 @@ package manual
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -23,26 +22,6 @@ func Same(t *testing.T, what, where string, program, written []string) {
 		}
 	}
 }
-
-// FirstCells returns what the first cells of a page's table rows quote, where it
-// has the form of a name.
-func FirstCells(text string, form *regexp.Regexp) []string {
-	var out []string
-	for line := range strings.Lines(text) {
-		cells := strings.Split(line, "|")
-		if len(cells) < 3 || strings.TrimSpace(cells[0]) != "" {
-			continue
-		}
-		for _, quoted := range quotes.FindAllStringSubmatch(cells[1], -1) {
-			if form.MatchString(quoted[1]) && !slices.Contains(out, quoted[1]) {
-				out = append(out, quoted[1])
-			}
-		}
-	}
-	return out
-}
-
-var quotes = regexp.MustCompile("`([^`]+)`")
 
 // Page returns the text of a page.
 func Page(t testing.TB, path string) string {
