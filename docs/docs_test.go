@@ -124,12 +124,12 @@ func TestTheContentsListEveryPage(t *testing.T) {
 	}
 }
 
-// The budgets of the manual, in words as wc -w counts them, which includes the bars of tables. A page of a task should
-// have about 1,200. Lower a budget when the manual shrinks, and make room for a new text by removing another.
+// The budgets of the manual, in words as wc -w counts them, which includes the bars of tables. Lower a budget when the
+// manual shrinks, and make room for a new text by removing another.
 const (
-	pageBudget   = 1350
-	tasksBudget  = 55_000
-	manualBudget = 129_000
+	pageBudget   = 1200
+	tasksBudget  = 49_000
+	manualBudget = 110_000
 )
 
 func TestThePagesOfTasksStayShort(t *testing.T) {
