@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/defaults"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // AccessStatuses returns the statuses of the access policies and of the clusters' mTLS policies, ordered by origin. They depend on
@@ -111,9 +112,6 @@ func acceptance(o *access.Object, exported bool) traffic.Condition {
 
 // governed names the targets of a policy.
 func governed(o *access.Object) string {
-	var names []string
-	for _, t := range o.Policy.TargetRefs {
-		names = append(names, o.Namespace+"/"+t.Name)
-	}
+	names := lists.Map(o.Policy.TargetRefs, func(t access.TargetRef) string { return o.Namespace + "/" + t.Name })
 	return cmp.Or(strings.Join(names, ", "), o.Namespace+"/*")
 }

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // The bounds of export rules.
@@ -255,11 +257,7 @@ func (e *ExportRules) refusing(matching []int, region, cluster string) []string 
 }
 
 func (e *ExportRules) named(rules []int) []string {
-	var out []string
-	for _, i := range rules {
-		out = append(out, e.names[i])
-	}
-	return out
+	return lists.Map(rules, func(i int) string { return e.names[i] })
 }
 
 // Beyond returns the names of the rules that are not enforced, because they exceed [MaxExportPatterns].

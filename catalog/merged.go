@@ -8,6 +8,8 @@ import (
 	"sort"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // objects caches the winning version of each [Object]: the newest accepted copy that any region holds. A write then has to
@@ -64,10 +66,7 @@ func (c *Catalog) Objects(kinds ...ObjectKind) []*Object {
 	if len(kinds) == 0 {
 		return slices.Clone(c.objects.all)
 	}
-	var found []*Object
-	for _, kind := range kinds {
-		found = append(found, c.objects.ofKind(kind)...)
-	}
+	found := lists.FlatMap(kinds, c.objects.ofKind)
 	slices.SortFunc(found, CompareObjects)
 	return found
 }

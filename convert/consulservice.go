@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // instanceRules are the rules for the keys of a Consul service that are not converted.
@@ -214,10 +216,7 @@ func (r *consulReader) taggedAddresses(o *value, key, own string, ports []port) 
 
 // addService adds the instances of one service, and the check that they share.
 func (r *consulReader) addService(name string, instances []*instance) {
-	checks := make([]*instanceCheck, len(instances))
-	for i, in := range instances {
-		checks[i] = r.firstCheck(in)
-	}
+	checks := lists.Map(instances, r.firstCheck)
 	shared := cmp.Or(checks...)
 	r.nameDefaultPorts(instances, checks)
 	r.markUDPPorts(instances, checks)

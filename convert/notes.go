@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // note tells the user about one thing that the services file does not have, or has in
@@ -48,11 +50,8 @@ func (n *note) String() string {
 	return text
 }
 
-func (ns *notes) strings() (out []string) {
-	for _, n := range ns.list {
-		out = append(out, n.String())
-	}
-	return out
+func (ns *notes) strings() []string {
+	return lists.Strings(ns.list)
 }
 
 // remark adds a note about a value, or about the whole input if v is nil. The keys of the

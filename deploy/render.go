@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/mesh/inject"
 )
 
@@ -147,12 +148,7 @@ func apply(objects []object, patch object) error {
 }
 
 func find(objects []object, kind, name string) object {
-	for _, o := range objects {
-		if kindOf(o) == kind && nameOf(o) == name {
-			return o
-		}
-	}
-	return nil
+	return lists.First(objects, func(o object) bool { return kindOf(o) == kind && nameOf(o) == name })
 }
 
 func kindOf(o object) string { s, _ := o["kind"].(string); return s }

@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // Default lifetimes. A leaf can be requested with a lifetime as short as seconds, and never
@@ -100,11 +102,7 @@ func ParseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 
 // DER is the reverse of [ParseCertificates].
 func DER(certificates []*x509.Certificate) [][]byte {
-	var ders [][]byte
-	for _, c := range certificates {
-		ders = append(ders, c.Raw)
-	}
-	return ders
+	return lists.Map(certificates, func(c *x509.Certificate) []byte { return c.Raw })
 }
 
 // PEM encodes DER certificates in PEM format.

@@ -12,6 +12,8 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // KeyID is the SHA-256 of a public key's SubjectPublicKeyInfo. Pins, lists and
@@ -26,11 +28,7 @@ func SPKIKeyID(spki []byte) KeyID { return sha256.Sum256(spki) }
 
 // KeyIDs returns the [CertKeyID] of each certificate.
 func KeyIDs(certificates []*x509.Certificate) []KeyID {
-	var ids []KeyID
-	for _, c := range certificates {
-		ids = append(ids, CertKeyID(c))
-	}
-	return ids
+	return lists.Map(certificates, CertKeyID)
 }
 
 // PublicKeyID is the KeyID of a public key; zero if X.509 has no encoding for it.

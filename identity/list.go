@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // Limits of a signed list.
@@ -157,10 +159,5 @@ func ReadList(signed []byte) (List, error) {
 }
 
 func findRoot(roots []*x509.Certificate, id KeyID) *x509.Certificate {
-	for _, r := range roots {
-		if CertKeyID(r) == id {
-			return r
-		}
-	}
-	return nil
+	return lists.First(roots, func(r *x509.Certificate) bool { return CertKeyID(r) == id })
 }

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Backends read a request in more ways than Envoy does. Most decode every escape of the path, servlet containers drop
@@ -81,9 +82,7 @@ func (r *Rule) OtherReadings() (all []Reading) {
 	for _, q := range m.Query {
 		loose.Headers = append(loose.Headers, traffic.ValueMatch{Name: TargetHeader, Value: anyOccurrence(q), Regex: true})
 	}
-	for _, marker := range markers {
-		all = append(all, Reading{loose, marker})
-	}
+	all = lists.Map(markers, func(marker string) Reading { return Reading{loose, marker} })
 	if r.underscoresMatter() {
 		all = append(all, withAliases(loose)...)
 	}
@@ -180,10 +179,7 @@ func (l *loosener) expression(re *syntax.Regexp) string {
 			return printableClass(ranges) + repetition(re)
 		}
 	}
-	parts := make([]string, len(re.Sub))
-	for i, sub := range re.Sub {
-		parts[i] = "(?:" + l.expression(sub) + ")"
-	}
+	parts := lists.Map(re.Sub, func(sub *syntax.Regexp) string { return "(?:" + l.expression(sub) + ")" })
 	switch re.Op {
 	case syntax.OpLiteral:
 		return l.literal(string(re.Rune), re.Flags&syntax.FoldCase != 0)

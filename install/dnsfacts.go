@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/discovery"
 
 	"github.com/federator/federator/install/clusterdns"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -348,11 +349,7 @@ func (f *DNSFacts) needsNodeLocalRule() bool {
 }
 
 func joinAddresses(addresses []netip.Addr) string {
-	texts := make([]string, len(addresses))
-	for i, a := range addresses {
-		texts[i] = a.String()
-	}
-	return strings.Join(texts, " ")
+	return strings.Join(lists.Strings(addresses), " ")
 }
 
 func (f *DNSFacts) checkEditable() error {

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/ingress/provisioner"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
@@ -224,10 +225,7 @@ func (f *Facts) examineBasics(l *problemList) {
 		l.noteIn(checksVersion, severe, codeKubernetesVersion, fmt.Sprintf("Kubernetes 1.%d or later", oldestMinor), f.Server, "upgrade the cluster")
 	}
 	if len(f.Denied) > 0 {
-		texts := make([]string, len(f.Denied))
-		for i, r := range f.Denied {
-			texts[i] = r.String()
-		}
+		texts := lists.Strings(f.Denied)
 		l.noteIn(checksRights, severe, codeRights, "to be allowed to "+strings.Join(texts, ", to "),
 			"the user of the context is not allowed to", "use an administrator's context; see kubectl --context "+f.Context+" auth can-i "+texts[0])
 	}

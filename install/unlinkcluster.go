@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/regionpb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/installed"
 )
@@ -168,10 +169,7 @@ func (l *unlinkState) clusterSteps() (out []string) {
 	if l.mustEvacuateCluster() {
 		out = append(out, fmt.Sprintf("evacuate cluster %s, and give clients %s to move to other clusters", l.clusterName, l.drain))
 	}
-	var names []string
-	for _, m := range l.leavers() {
-		names = append(names, m.GetReplica().GetName())
-	}
+	names := lists.Map(l.leavers(), func(m *pb.Member) string { return m.GetReplica().GetName() })
 	if len(names) > 0 {
 		out = append(out, "hand over the votes and the leadership of "+brief.List(names, installed.MaxNamed)+", and remove them one at a time")
 	}

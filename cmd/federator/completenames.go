@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/replica/builtin"
 )
 
@@ -114,29 +115,20 @@ func (a *app) completeObject(cmd *cobra.Command, args []string, typed string) ([
 	case err != nil:
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	return a.fromAgent(func(ctx context.Context, conn grpc.ClientConnInterface) (names []string, err error) {
+	return a.fromAgent(func(ctx context.Context, conn grpc.ClientConnInterface) ([]string, error) {
 		page, err := kindspb.NewObjectsClient(conn).List(ctx, &kindspb.ListRequest{Kind: kind.Name})
-		for _, o := range page.GetObjects() {
-			names = append(names, o.GetName())
-		}
-		return names, err
+		return lists.Map(page.GetObjects(), (*kindspb.Object).GetName), err
 	})(cmd, args, typed)
 }
 
-func listServices(ctx context.Context, conn grpc.ClientConnInterface) (names []string, err error) {
+func listServices(ctx context.Context, conn grpc.ClientConnInterface) ([]string, error) {
 	page, err := pb.NewOperatorClient(conn).Services(ctx, &pb.ServicesRequest{Page: &pb.Page{}})
-	for _, s := range page.GetServices() {
-		names = append(names, s.GetName())
-	}
-	return names, err
+	return lists.Map(page.GetServices(), (*pb.ServiceSummary).GetName), err
 }
 
-func listRegions(ctx context.Context, conn grpc.ClientConnInterface) (names []string, err error) {
+func listRegions(ctx context.Context, conn grpc.ClientConnInterface) ([]string, error) {
 	status, err := pb.NewOperatorClient(conn).Status(ctx, &pb.StatusRequest{})
-	for _, r := range status.GetRegions() {
-		names = append(names, r.GetName())
-	}
-	return names, err
+	return lists.Map(status.GetRegions(), (*pb.RegionStatus).GetName), err
 }
 
 // listOwnClusters lists the clusters of the agent's region.
@@ -151,15 +143,12 @@ func listOwnClusters(ctx context.Context, conn grpc.ClientConnInterface) (names 
 }
 
 // listOwnReplicas lists the replicas of the agent's region.
-func listOwnReplicas(ctx context.Context, conn grpc.ClientConnInterface) (names []string, err error) {
+func listOwnReplicas(ctx context.Context, conn grpc.ClientConnInterface) ([]string, error) {
 	agent := pb.NewOperatorClient(conn)
 	status, err := agent.Status(ctx, &pb.StatusRequest{})
 	if err != nil {
 		return nil, err
 	}
 	page, err := agent.Members(ctx, &pb.MembersRequest{Region: status.GetSelf().GetRegion(), Page: &pb.Page{}})
-	for _, m := range page.GetMembers() {
-		names = append(names, m.GetReplica().GetName())
-	}
-	return names, err
+	return lists.Map(page.GetMembers(), func(m *pb.Member) string { return m.GetReplica().GetName() }), err
 }

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/internal/lists"
 )
 
 // clause is a term in federator's words, without its ports. A nil list matches everything.
@@ -190,11 +191,8 @@ func (c *conversion) addClause(p *access.Policy, cl clause, denies bool, ports [
 	}
 }
 
-func asCallers(names []string) (callers []access.Caller) {
-	for _, name := range names {
-		callers = append(callers, access.Caller(name))
-	}
-	return callers
+func asCallers(names []string) []access.Caller {
+	return lists.Map(names, func(name string) access.Caller { return access.Caller(name) })
 }
 
 // denyAll also matches callers in plaintext.

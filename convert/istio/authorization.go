@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/internal/lists"
 )
 
 // authorization is an AuthorizationPolicy that allows or denies.
@@ -94,9 +95,7 @@ func (c *conversion) readAuthorizations() (all []*authorization) {
 			p.provider.text()
 		}
 		rules := spec.get("rules")
-		for _, rule := range rules.items() {
-			p.terms = append(p.terms, c.readTerms(rule)...)
-		}
+		p.terms = lists.FlatMap(rules.items(), c.readTerms)
 		// A misspelled field may have been the action, the selector or the rules.
 		if s.hasUnreadValue() {
 			c.warn(s.root, "it denies every request, because a part of it cannot be read; correct it")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // podTemplates has the path to the pods of each kind of workload.
@@ -50,10 +51,7 @@ func (l labels) and(other labels) (labels, bool) {
 }
 
 func (l labels) String() string {
-	var pairs []string
-	for _, key := range slices.Sorted(maps.Keys(l)) {
-		pairs = append(pairs, key+"="+l[key])
-	}
+	pairs := lists.Map(slices.Sorted(maps.Keys(l)), func(key string) string { return key + "=" + l[key] })
 	return strings.Join(pairs, ",")
 }
 

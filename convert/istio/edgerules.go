@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress/automaton"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 )
 
 // This file converts the policies of a gateway that name hosts, ports, paths or methods. They go onto the rules of its routes.
@@ -59,10 +60,7 @@ func (e *edge) moveToRules() {
 
 // sampleRequests returns requests that stand for all others, as far as some tests and the paths of a table tell them apart.
 func (e *edge) sampleRequests(s *solution, tests []requestTest) (all []request, complete bool) {
-	var expressions []string
-	for _, cand := range s.candidates {
-		expressions = append(expressions, pathExpression(cand.Match))
-	}
+	expressions := lists.Map(s.candidates, func(cand *candidate) string { return pathExpression(cand.Match) })
 	values := map[attribute][]string{}
 	for _, test := range tests {
 		switch {
@@ -77,9 +75,7 @@ func (e *edge) sampleRequests(s *solution, tests []requestTest) (all []request, 
 		}
 	}
 	paths, complete := e.witnesses(expressions, "/", automaton.RawPath)
-	for _, path := range paths {
-		all = append(all, request{path, map[attribute]string{}})
-	}
+	all = lists.Map(paths, func(path string) request { return request{path, map[attribute]string{}} })
 	for a, choices := range values {
 		if !e.spend(1000 * len(all) * len(choices)) {
 			return nil, false

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress/automaton"
+	"github.com/federator/federator/internal/lists"
 )
 
 // This file divides hosts and rules where a gateway's policies tell their requests apart. It only makes the result more exact:
@@ -127,11 +128,8 @@ func (e entry) copyOfRule() *httpRule {
 
 // findPath returns a path that all of some matches accept, and none of some others. It is empty if the search has given up.
 func (c *conversion) findPath(all, none []stringMatch) (path string, exists bool) {
-	expressions := func(matches []stringMatch) (list []string) {
-		for _, m := range matches {
-			list = append(list, m.expression())
-		}
-		return list
+	expressions := func(matches []stringMatch) []string {
+		return lists.Map(matches, stringMatch.expression)
 	}
 	c.searcher.Budget = maxSteps - c.steps
 	path, exists = c.searcher.Find(automaton.RawPath, append(expressions(all), "/.*"), expressions(none))

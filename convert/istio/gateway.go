@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 )
 
@@ -294,9 +295,7 @@ func (l *listener) spec(g *gatewayPods) gateway.Listener {
 
 func (c *conversion) writeGateway(g *gatewayPods, listeners []*listener) {
 	spec := gateway.GatewaySpec{GatewayClassName: kinds.GatewayClass, Infrastructure: c.infrastructureOf(g)}
-	for _, l := range listeners {
-		spec.Listeners = append(spec.Listeners, l.spec(g))
-	}
+	spec.Listeners = lists.Map(listeners, func(l *listener) gateway.Listener { return l.spec(g) })
 	for _, port := range slices.Sorted(maps.Keys(g.clientCAs)) {
 		spec.TLS = cmp.Or(spec.TLS, &gateway.GatewayTLSConfig{Frontend: &gateway.FrontendTLSConfig{}})
 		authority := gateway.ObjectReference{Kind: "ConfigMap", Name: gateway.ObjectName(g.clientCAs[port])}

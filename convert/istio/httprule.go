@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 )
 
 // faultLifetime is how long a converted fault lasts.
@@ -185,9 +186,7 @@ func (c *conversion) readHeaders(n *node) (h headerChanges) {
 // readHeaderChanges stores a change of the Host header in host.
 func (c *conversion) readHeaderChanges(n *node, host *string) *traffic.HeaderChanges {
 	var changes traffic.HeaderChanges
-	for _, name := range n.get("remove").texts() {
-		changes.Remove = append(changes.Remove, strings.ToLower(name))
-	}
+	changes.Remove = lists.Map(n.get("remove").texts(), strings.ToLower)
 	headers := func(operation string) (all []traffic.Header) {
 		for _, field := range n.get(operation).entries() {
 			name := strings.ToLower(field.key)

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/yamlfile"
 )
 
@@ -39,11 +40,7 @@ func (s *source) hasUnreadValue() bool { return s.root.firstUnread() != nil }
 
 // objectsOf returns Istio's objects of a kind in the order in which Istio resolves their conflicts.
 func (c *conversion) objectsOf(kind string) (all []*source) {
-	for _, s := range c.sources {
-		if s.isIstio() && s.kind == kind {
-			all = append(all, s)
-		}
-	}
+	all = lists.Filter(c.sources, func(s *source) bool { return s.isIstio() && s.kind == kind })
 	slices.SortFunc(all, func(a, b *source) int {
 		return cmp.Or(cmp.Compare(a.created, b.created), cmp.Compare(a.name.Name, b.name.Name), a.name.Compare(b.name))
 	})

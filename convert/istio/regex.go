@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // portable rewrites an expression without flags, named groups and other syntax that not all clients share. It is equal
@@ -21,10 +22,7 @@ func portable(expression string) string {
 }
 
 func printRegex(re *syntax.Regexp) string {
-	var parts []string
-	for _, sub := range re.Sub {
-		parts = append(parts, printRegex(sub))
-	}
+	parts := lists.Map(re.Sub, printRegex)
 	switch re.Op {
 	case syntax.OpLiteral:
 		for _, r := range re.Rune {

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // scope says which pods a policy governs.
@@ -84,15 +85,12 @@ func (sc scope) governsGateway(g *gatewayPods) bool {
 }
 
 // meshServices returns the Services that a policy reaches, without those of Istio's gateways.
-func (c *conversion) meshServices(sc scope) (all []*service) {
+func (c *conversion) meshServices(sc scope) []*service {
 	namespaces := []string{sc.source.name.Namespace}
 	if sc.everywhere || len(sc.users) > 0 {
 		namespaces = c.namespaces()
 	}
-	for _, namespace := range namespaces {
-		all = append(all, c.meshServicesIn(namespace)...)
-	}
-	return all
+	return lists.FlatMap(namespaces, c.meshServicesIn)
 }
 
 func (c *conversion) meshServicesIn(namespace string) []*service {

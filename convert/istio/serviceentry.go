@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds/egress"
 	"github.com/federator/federator/kinds/egress/external"
 )
@@ -228,10 +229,7 @@ func (vs *virtualService) egressGateway() string {
 	if vs.egress != nil {
 		return vs.egress.name.Name
 	}
-	var destinations []destination
-	for _, r := range vs.http {
-		destinations = append(destinations, r.destinations...)
-	}
+	destinations := lists.FlatMap(vs.http, func(r *httpRule) []destination { return r.destinations })
 	for _, r := range vs.streams {
 		destinations = append(destinations, r.destinations...)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/defaults"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // recording is what Istio records for some pods. A narrower Telemetry changes only the fields that it sets.
@@ -27,10 +28,7 @@ func (r recording) settings() traffic.TelemetrySettings {
 }
 
 func (c *conversion) convertTelemetry() {
-	var scopes []scope
-	for _, s := range c.objectsOf("Telemetry") {
-		scopes = append(scopes, c.readScope(s, false))
-	}
+	scopes := lists.Map(c.objectsOf("Telemetry"), func(s *source) scope { return c.readScope(s, false) })
 	mesh, from := c.meshRecording()
 	wide := map[string]*source{} // the key of the mesh's is empty
 	namespaces := map[string]recording{}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // meshGateway stands for all sidecars.
@@ -78,9 +79,7 @@ func (c *conversion) readVirtualService(s *source) *virtualService {
 	for _, n := range spec.get("hosts").items() {
 		vs.hosts = append(vs.hosts, host{node: n, name: c.canonicalHost(n.text(), s.name.Namespace)})
 	}
-	for _, n := range spec.get("http").items() {
-		vs.http = append(vs.http, c.readHTTPRule(vs, n))
-	}
+	vs.http = lists.Map(spec.get("http").items(), func(n *node) *httpRule { return c.readHTTPRule(vs, n) })
 	for _, n := range spec.get("tls").items() {
 		vs.streams = append(vs.streams, c.readStreamRules(n, true)...)
 	}

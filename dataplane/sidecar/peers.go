@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -66,9 +67,7 @@ func (x *Peers) Services() []catalog.ServiceName { return slices.Collect(maps.Ke
 // Set replaces the backends of a service. They must be in the caller's network. keep selects among their endpoints with a sidecar.
 func (x *Peers) Set(name catalog.ServiceName, backends []catalog.Backend, keep func(*catalog.EndpointSet, Peer) bool, now time.Time) {
 	old, next := x.byService[name], listing{}
-	for _, b := range backends {
-		next.sets = append(next.sets, b.Set)
-	}
+	next.sets = lists.Map(backends, func(b catalog.Backend) *catalog.EndpointSet { return b.Set })
 	if slices.Equal(old.sets, next.sets) {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Gap says why a region's clients may send more than the known demand of a service.
@@ -65,12 +66,7 @@ func Overdue(s *catalog.Service) (gaps []Gap) {
 }
 
 func find(s *catalog.Service, region string, source catalog.DemandSource) (catalog.Demand, bool) {
-	for _, d := range s.Demand {
-		if d.Client.Region == region && d.Source == source {
-			return d, true
-		}
-	}
-	return catalog.Demand{}, false
+	return lists.Find(s.Demand, func(d catalog.Demand) bool { return d.Client.Region == region && d.Source == source })
 }
 
 // plainUse says how clients in a region can call a service without a load report, or returns "".

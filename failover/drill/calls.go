@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Each region compares its clients' calls during a drill with a baseline from before it. Calls are "worse" if more of them fail or
@@ -19,9 +20,7 @@ func (s *Story) worseCalls(r *RegionReport) (why []string) {
 	if r.Calls == nil || !calljudge.Enforced(&s.Drill.Drill) {
 		return nil
 	}
-	for _, f := range r.Calls.Worse {
-		why = append(why, stripControls(f.String()))
-	}
+	why = lists.Map(r.Calls.Worse, func(f calljudge.Finding) string { return stripControls(f.String()) })
 	return brief.Most(why, 3)
 }
 

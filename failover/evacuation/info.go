@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -65,11 +66,8 @@ func describeScoped(facts *feature.Facts, e *catalog.ActiveEvacuation) *pb.Evacu
 	return info
 }
 
-func describeAllScoped(facts *feature.Facts, active []*catalog.ActiveEvacuation) (out []*pb.EvacuationInfo) {
-	for _, e := range active {
-		out = append(out, describeScoped(facts, e))
-	}
-	return out
+func describeAllScoped(facts *feature.Facts, active []*catalog.ActiveEvacuation) []*pb.EvacuationInfo {
+	return lists.Map(active, func(e *catalog.ActiveEvacuation) *pb.EvacuationInfo { return describeScoped(facts, e) })
 }
 
 // describe fills in what both kinds have in common. name is as in [locality.Omission.Evacuation].

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Verifiers disagree about name constraints. Go ignores subjects, and lets a URI constraint cover
@@ -54,12 +55,7 @@ type nameConstraints struct {
 }
 
 func constraintsExtension(c *x509.Certificate) pkix.Extension {
-	for _, e := range c.Extensions {
-		if e.Id.Equal(oidNameConstraints) {
-			return e
-		}
-	}
-	return pkix.Extension{}
+	return lists.First(c.Extensions, func(e pkix.Extension) bool { return e.Id.Equal(oidNameConstraints) })
 }
 
 // Warning describes the name constraints of an imported chain under which OpenSSL or Java reject

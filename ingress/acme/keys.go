@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/ingress/zonerecords"
 	"github.com/federator/federator/internal/api/acmepb"
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -148,9 +149,7 @@ func (k keysServer) List(context.Context, *acmepb.ListKeysRequest) (*acmepb.List
 		return nil, apierror.Unmet("LOCKED", "this replica cannot unseal the keys: %v; see federator check", err)
 	}
 	answer := &acmepb.ListKeysResponse{}
-	for _, key := range keys {
-		answer.Keys = append(answer.Keys, key.describe())
-	}
+	answer.Keys = lists.Map(keys, key.describe)
 	return answer, nil
 }
 
@@ -163,10 +162,7 @@ func (k keysServer) Delete(ctx context.Context, r *acmepb.KeyRequest) (deleted *
 	err = k.service.changeKeys(ctx, &state.Audit{Action: "acme-key-delete", Target: name.String()}, func(keys []key) ([]key, error) {
 		i := indexOf(keys, name.String())
 		if i < 0 {
-			var known []string
-			for _, other := range keys {
-				known = append(known, other.Name)
-			}
+			known := lists.Map(keys, func(other key) string { return other.Name })
 			return nil, apierror.Missing("key", name.String(), known)
 		}
 		deleted = keys[i].describe()

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/catalog/policy/gatewayapi"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Follower gives a [Store] what the catalog has: the objects that operators apply for Gateways, and the ports of
@@ -81,10 +82,7 @@ func (f *Follower) refreshImports() catalog.Changes {
 	if changed.All {
 		f.Store.RefreshAllImports()
 	} else if len(changed.Services) > 0 {
-		names := make([]traffic.Name, len(changed.Services))
-		for i, name := range changed.Services {
-			names[i] = traffic.Name(name)
-		}
+		names := lists.Map(changed.Services, func(name catalog.ServiceName) traffic.Name { return traffic.Name(name) })
 		f.Store.RefreshImports(names...)
 	}
 	return changed

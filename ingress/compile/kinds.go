@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kinds/policykinds"
 )
@@ -168,10 +169,7 @@ func BackendTLSPolicyKind() *kinds.Kind {
 // cell lists the first entries of a list for "federator get".
 func cell[T any](list []T, text func(T) string) string {
 	const most = 8
-	var texts []string
-	for _, entry := range list[:min(len(list), most)] {
-		texts = append(texts, text(entry))
-	}
+	texts := lists.Map(list[:min(len(list), most)], text)
 	if len(list) > most {
 		texts = append(texts, fmt.Sprint("+", len(list)-most))
 	}

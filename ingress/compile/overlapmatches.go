@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/automaton"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 )
 
 // This file compares matches for the analysis of overlaps.
@@ -74,7 +75,7 @@ func (a *analysis) newRuleIndex(rules []*ingress.Rule) *ruleIndex {
 }
 
 // related returns, in order, the rules before a position that can share a path with a match of some stem.
-func (index *ruleIndex) related(stem string, before int) (rules []*ingress.Rule) {
+func (index *ruleIndex) related(stem string, before int) []*ingress.Rule {
 	var positions []int
 	for end := range len(stem) {
 		positions = append(positions, index.byStem[stem[:end]]...)
@@ -85,10 +86,7 @@ func (index *ruleIndex) related(stem string, before int) (rules []*ingress.Rule)
 	}
 	positions = slices.DeleteFunc(positions, func(position int) bool { return position >= before })
 	slices.Sort(positions)
-	for _, position := range positions {
-		rules = append(rules, index.rules[position])
-	}
-	return rules
+	return lists.Map(positions, func(position int) *ingress.Rule { return index.rules[position] })
 }
 
 // rewriteOf returns the rewrite of a rule, or of its first backend that has one. It is nil unless a filter or a policy

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Report is the status of an object in words, for the command line.
@@ -150,9 +151,7 @@ func (s *Source) Reports(keys ...Key) (all []Report) {
 	s.store.lockUpToDate()
 	defer s.store.mu.Unlock()
 	r := reporter{s, map[hostID]map[*entry]*entry{}}
-	for _, key := range keys {
-		all = append(all, r.report(key)...)
-	}
+	all = lists.FlatMap(keys, r.report)
 	r.reportOverlapsWithOthers(all)
 	return all
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
@@ -196,8 +197,6 @@ func headerList(names []string) *matcherv3.ListStringMatcher {
 		return nil
 	}
 	list := &matcherv3.ListStringMatcher{}
-	for _, name := range names {
-		list.Patterns = append(list.Patterns, translate.Matcher(name))
-	}
+	list.Patterns = lists.Map(names, translate.Matcher)
 	return list
 }

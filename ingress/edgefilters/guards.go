@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/ir"
 )
 
@@ -21,19 +22,13 @@ func nameGuards(e *edgepolicy.Effective, route *routev3.Route) {
 			demandingClaims = append(demandingClaims, b.Policy)
 		}
 	}
-	var limiting []*edgepolicy.Resolved
-	for _, b := range e.Limits {
-		limiting = append(limiting, b.Policy)
-	}
+	limiting := lists.Map(e.Limits, func(b edgepolicy.Bound) *edgepolicy.Resolved { return b.Policy })
 	// The script checks API keys, and the form of a token.
 	byScript := sections("apiKeys", e.Keys)
 	if len(byScript) == 0 {
 		byScript = sections("jwt", e.Tokens)
 	}
-	var checks []string
-	for _, p := range e.Enforced() {
-		checks = append(checks, p.CheckName())
-	}
+	checks := lists.Map(e.Enforced(), (*edgepolicy.Resolved).CheckName)
 	var processors, refusingStreams []string
 	if p := e.Processor; p != nil {
 		processors = []string{p.ProcessorName()}
@@ -63,9 +58,6 @@ func nameGuards(e *edgepolicy.Effective, route *routev3.Route) {
 	route.Metadata.FilterMetadata[ir.GuardsMetadataKey] = ir.StringStruct(guards)
 }
 
-func sections(section string, policies []*edgepolicy.Resolved) (names []string) {
-	for _, p := range policies {
-		names = append(names, section+" of "+p.Origin.String())
-	}
-	return names
+func sections(section string, policies []*edgepolicy.Resolved) []string {
+	return lists.Map(policies, func(p *edgepolicy.Resolved) string { return section + " of " + p.Origin.String() })
 }

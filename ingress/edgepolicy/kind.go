@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/catalog/kindindex"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/catalog/raftprotocol"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 )
 
@@ -67,10 +68,7 @@ func targetsCell(p Policy) string {
 }
 
 func sectionsCell(p Policy) string {
-	var names []string
-	for _, section := range p.Sections() {
-		names = append(names, string(section))
-	}
+	names := lists.Map(p.Sections(), func(section Section) string { return string(section) })
 	return kinds.Commas(names, "")
 }
 

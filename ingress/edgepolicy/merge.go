@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // MaxPolicies limits the policies of one Gateway, of one route, and of one rule.
@@ -471,11 +472,8 @@ func nearest(candidates []attached, to attached) (best attached, found bool) {
 	return best, found
 }
 
-func resolved(policies []attached) (all []*Resolved) {
-	for _, p := range policies {
-		all = append(all, p.Resolved)
-	}
-	return all
+func resolved(policies []attached) []*Resolved {
+	return lists.Map(policies, func(p attached) *Resolved { return p.Resolved })
 }
 
 func (m *merger) restrictions() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 )
 
@@ -19,17 +20,12 @@ type KeySets func() []KeySetFailure
 // Examine implements [feature.Snapshot].
 func (k KeySets) Examine(*feature.Facts) []feature.Examination {
 	e := feature.Examination{Name: Name + ": key sets", Area: feature.Services, Skipped: true}
-	for _, f := range k() {
-		e.Problems = append(e.Problems, keySetUnavailable(f))
-	}
+	e.Problems = lists.Map(k(), keySetUnavailable)
 	return []feature.Examination{e}
 }
 
 func keySetUnavailable(f KeySetFailure) feature.Problem {
-	var envoys []string
-	for _, address := range f.Envoys {
-		envoys = append(envoys, address.String())
-	}
+	envoys := lists.Strings(f.Envoys)
 	cause := fmt.Sprintf("it answers with status %d", f.Status)
 	switch f.Status {
 	case http.StatusOK:

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgefilters"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/translate"
 )
 
@@ -94,9 +95,7 @@ func corsPolicy(c *traffic.CORS) *corsv3.CorsPolicy {
 	if c.MaxAgeSeconds > 0 {
 		policy.MaxAge = strconv.Itoa(int(c.MaxAgeSeconds))
 	}
-	for _, origin := range c.AllowOrigins {
-		policy.AllowOriginStringMatch = append(policy.AllowOriginStringMatch, originMatcher(origin))
-	}
+	policy.AllowOriginStringMatch = lists.Map(c.AllowOrigins, originMatcher)
 	return policy
 }
 

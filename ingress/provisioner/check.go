@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/ingress/edgepolicy"
 	"github.com/federator/federator/ingress/kubefeed"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
@@ -128,10 +129,7 @@ func (s *Snapshot) LookAtGateways(ctx context.Context, c *laptop.Cluster) {
 }
 
 func (s *Snapshot) gatewayNames() string {
-	var names []string
-	for _, g := range s.gateways {
-		names = append(names, g.Namespace+"/"+g.Name)
-	}
+	names := lists.Map(s.gateways, func(g gateway.Gateway) string { return g.Namespace + "/" + g.Name })
 	return brief.List(names, installed.MaxNamed)
 }
 

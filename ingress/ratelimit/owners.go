@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/ratelimitpb"
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -61,11 +62,7 @@ func (o *owners) before(now time.Time, policy string) (ranked []*sibling) {
 		return sum[:]
 	}
 	own := score(o.self)
-	for _, s := range o.list(now) {
-		if bytes.Compare(score(s.replica.Name), own) > 0 {
-			ranked = append(ranked, s)
-		}
-	}
+	ranked = lists.Filter(o.list(now), func(s *sibling) bool { return bytes.Compare(score(s.replica.Name), own) > 0 })
 	slices.SortFunc(ranked, func(a, b *sibling) int { return bytes.Compare(score(b.replica.Name), score(a.replica.Name)) })
 	return ranked
 }

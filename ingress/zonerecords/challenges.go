@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/publiczone"
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -69,17 +70,12 @@ type Challenges struct {
 }
 
 // ReadChallenges returns the values of an object that have not expired. The object may be nil.
-func ReadChallenges(o *catalog.Object, now time.Time) (living []Challenge) {
+func ReadChallenges(o *catalog.Object, now time.Time) []Challenge {
 	var stored Challenges
 	if o == nil || o.Deleted || json.Unmarshal(o.Spec, &stored) != nil || len(stored.Values) > MaxChallenges {
 		return nil
 	}
-	for _, c := range stored.Values {
-		if now.Before(c.Expires) && c.Validate() == nil {
-			living = append(living, c)
-		}
-	}
-	return living
+	return lists.Filter(stored.Values, func(c Challenge) bool { return now.Before(c.Expires) && c.Validate() == nil })
 }
 
 // Proved returns the host names for which a challenge is a proof: the name itself, and the wildcard below it.

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/catalog/policy/publiczone"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/catalog/raftprotocol"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 )
 
@@ -117,9 +118,7 @@ func (s Static) records() (all []publiczone.Record) {
 	if s.CNAME != "" {
 		return []publiczone.Record{publiczone.CNAME(publiczone.Canonical(s.CNAME))}
 	}
-	for _, text := range s.TXT {
-		all = append(all, publiczone.TXT(text))
-	}
+	all = lists.Map(s.TXT, publiczone.TXT)
 	for _, caa := range s.CAA {
 		flags := uint8(0)
 		if caa.Critical {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // Corefile is a parsed Corefile.
@@ -175,12 +177,7 @@ func (f *Corefile) Reloads() bool { return f.has("reload") }
 // IncludesServers returns the import pattern for additional server blocks, or "". Managed
 // Kubernetes providers use it to let users extend CoreDNS.
 func (f *Corefile) IncludesServers() string {
-	for _, pattern := range f.Imports {
-		if strings.HasSuffix(pattern, "*.server") {
-			return pattern
-		}
-	}
-	return ""
+	return lists.First(f.Imports, func(pattern string) bool { return strings.HasSuffix(pattern, "*.server") })
 }
 
 // standardPort is where CoreDNS listens for a key that names no port.

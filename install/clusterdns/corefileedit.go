@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // The marker lines around federator's block.
@@ -54,10 +56,7 @@ const timeouts = ` {
 
 // Block returns the stub's server block.
 func (s Stub) Block() string {
-	to := make([]string, len(s.To))
-	for i, a := range s.To {
-		to[i] = a.String()
-	}
+	to := lists.Strings(s.To)
 	forward := strings.Join(to, " ")
 	if s.HasTimeouts {
 		forward += timeouts

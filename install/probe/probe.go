@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/installed"
@@ -165,10 +166,7 @@ func inEach(clusters []*cluster, do func(*cluster)) {
 }
 
 func contexts(clusters []*cluster) string {
-	var names []string
-	for _, c := range clusters {
-		names = append(names, c.Context)
-	}
+	names := lists.Map(clusters, func(c *cluster) string { return c.Context })
 	return strings.Join(names, ", ")
 }
 

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // MaxText limits one value, in bytes.
@@ -151,10 +152,7 @@ func (r *Reader) Fields(n *yaml.Node, at string, fields []Field) map[string]*yam
 }
 
 func names(fields []Field) string {
-	out := make([]string, len(fields))
-	for i, f := range fields {
-		out[i] = f.name
-	}
+	out := lists.Map(fields, func(f Field) string { return f.name })
 	slices.Sort(out)
 	return strings.Join(out, ", ")
 }

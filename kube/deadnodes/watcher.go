@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source/probe"
 )
@@ -96,10 +97,7 @@ func (w *Watcher) Run(ctx context.Context, changed func(catalog.ServiceName)) {
 		w.mu.Lock()
 		sample, suspects := w.detector.plan()
 		w.mu.Unlock()
-		var addresses []netip.AddrPort
-		for _, v := range slices.Concat(sample, suspects) {
-			addresses = append(addresses, v.addresses...)
-		}
+		addresses := lists.FlatMap(slices.Concat(sample, suspects), func(v visit) []netip.AddrPort { return v.addresses })
 		results := probe.Round(ctx, roundTime, addresses, w.connect)
 		if ctx.Err() == nil && !slices.ContainsFunc(slices.Collect(maps.Values(results)), probe.IsInconclusive) {
 			answers := func(a netip.AddrPort) bool { return results[a] == nil || errors.Is(results[a], syscall.ECONNREFUSED) }

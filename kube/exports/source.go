@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/deadnodes"
 	"github.com/federator/federator/source"
@@ -104,11 +105,7 @@ type objects struct {
 }
 
 func (o objects) allNodes() []*corev1.Node {
-	var nodes []*corev1.Node
-	for _, object := range o.nodes.List() {
-		nodes = append(nodes, object.(*corev1.Node))
-	}
-	return nodes
+	return lists.Map(o.nodes.List(), func(object any) *corev1.Node { return object.(*corev1.Node) })
 }
 
 // New creates a source and registers its informers. Call it before the cluster runs.

@@ -8,6 +8,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -176,11 +177,7 @@ func (l *listings) add(target netip.AddrPort, ready bool) {
 }
 
 func portNumbers(ports []discoveryv1.EndpointPort) []uint16 {
-	numbers := make([]uint16, len(ports))
-	for i, p := range ports {
-		numbers[i] = uint16(value(p.Port))
-	}
-	return numbers
+	return lists.Map(ports, func(p discoveryv1.EndpointPort) uint16 { return uint16(value(p.Port)) })
 }
 
 // wasListed reports whether the existing slices list an eligible endpoint, and whether as ready. A

@@ -12,6 +12,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -141,10 +142,7 @@ func (p *planner) families() []bool {
 		return []bool{true, false}
 	}
 	s := p.Facts.Service
-	var out []bool
-	for _, f := range s.Spec.IPFamilies {
-		out = append(out, f == corev1.IPv4Protocol)
-	}
+	out := lists.Map(s.Spec.IPFamilies, func(f corev1.IPFamily) bool { return f == corev1.IPv4Protocol })
 	if len(out) == 0 {
 		for _, ip := range clusterIPs(s) {
 			addr, _ := netip.ParseAddr(ip)

@@ -11,15 +11,13 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // portNames returns the port names for the derived Service and its EndpointSlices. Clusters may export a mix of named and
 // unnamed ports, which a Service must not have, so an unnamed port is named after its number.
 func portNames(ports []catalog.Port) []string {
-	names := make([]string, len(ports))
-	for i, p := range ports {
-		names[i] = p.Name
-	}
+	names := lists.Map(ports, func(p catalog.Port) string { return p.Name })
 	for i, p := range ports {
 		if p.Name != "" || len(ports) == 1 {
 			continue

@@ -13,6 +13,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/locality"
 )
@@ -177,11 +178,7 @@ func arrange(in *Input, groups []*group, have []*discoveryv1.EndpointSlice) (out
 	for _, l := range out {
 		used[l.name] = true
 	}
-	for _, s := range have {
-		if !used[s.Name] {
-			rest = append(rest, s)
-		}
-	}
+	rest = lists.Filter(have, func(s *discoveryv1.EndpointSlice) bool { return !used[s.Name] })
 	return out, rest
 }
 

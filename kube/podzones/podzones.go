@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Index has the addresses of a cluster's pods and nodes. It is safe for concurrent use.
@@ -131,14 +132,11 @@ func claimsOf(object any) (objectKey, []claim) {
 }
 
 // podClaims returns nothing for a pod that has finished. Its status keeps an address that may have been reassigned.
-func podClaims(p *corev1.Pod) (claims []claim) {
+func podClaims(p *corev1.Pod) []claim {
 	if p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
 		return nil
 	}
-	for _, ip := range p.Status.PodIPs {
-		claims = append(claims, claim{ip.IP, p.Spec.NodeName})
-	}
-	return claims
+	return lists.Map(p.Status.PodIPs, func(ip corev1.PodIP) claim { return claim{ip.IP, p.Spec.NodeName} })
 }
 
 // nodeClaims returns the addresses from which a program in the node's network, such as a DNS cache, reaches a pod.

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/yamlfile"
 )
 
@@ -82,12 +83,7 @@ func parseCheckAddress(s string) (netip.Addr, error) {
 }
 
 func firstTCP(ports []catalog.Port) (catalog.Port, bool) {
-	for _, p := range ports {
-		if p.Protocol == catalog.TCP {
-			return p, true
-		}
-	}
-	return catalog.Port{}, false
+	return lists.Find(ports, func(p catalog.Port) bool { return p.Protocol == catalog.TCP })
 }
 
 func portNumber(s string, ports []catalog.Port) (uint16, error) {

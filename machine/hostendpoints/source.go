@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/hostnames"
 	"github.com/federator/federator/source/hostnames/lookup"
@@ -63,12 +64,7 @@ func (s *Source) take(ctx context.Context, u source.Update, out func(source.Upda
 		out(u)
 		return
 	}
-	var withHosts []*catalog.EndpointSet
-	for _, set := range u.Sets {
-		if len(set.Hosts) > 0 {
-			withHosts = append(withHosts, set)
-		}
-	}
+	withHosts := lists.Filter(u.Sets, func(set *catalog.EndpointSet) bool { return len(set.Hosts) > 0 })
 	s.names.Set(namesOf(withHosts))
 	s.mu.Lock()
 	s.withHosts = withHosts
@@ -121,9 +117,6 @@ func (s *Source) resolvedSet(written *catalog.EndpointSet) *catalog.EndpointSet 
 	return &set
 }
 
-func namesOf(sets []*catalog.EndpointSet) (names []string) {
-	for _, set := range sets {
-		names = append(names, hostnames.Names(set)...)
-	}
-	return names
+func namesOf(sets []*catalog.EndpointSet) []string {
+	return lists.FlatMap(sets, hostnames.Names)
 }

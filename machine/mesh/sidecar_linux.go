@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/internal/api/meshpb"
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/machine/mesh/resolver"
@@ -134,11 +135,8 @@ func (o *Options) tcpPorts() []catalog.Port {
 	return slices.DeleteFunc(slices.Clone(o.Ports), func(p catalog.Port) bool { return p.Protocol != catalog.TCP })
 }
 
-func (o *Options) portNumbers() (numbers []uint16) {
-	for _, p := range o.tcpPorts() {
-		numbers = append(numbers, p.Number)
-	}
-	return numbers
+func (o *Options) portNumbers() []uint16 {
+	return lists.Map(o.tcpPorts(), func(p catalog.Port) uint16 { return p.Number })
 }
 
 // keepCertificate returns when there is a certificate.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/host/interfaces"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/machine/callers"
 	"github.com/federator/federator/machine/check"
@@ -221,10 +222,7 @@ func (r *Registrar) startChecks(ctx context.Context, e *endpoint, s definition.S
 		e.stopChecks()
 	}
 	ctx, e.stopChecks = context.WithCancel(ctx)
-	var checks []check.Check
-	for _, c := range s.Checks {
-		checks = append(checks, r.config.Checks.New(c, e.address))
-	}
+	checks := lists.Map(s.Checks, func(c definition.Check) check.Check { return r.config.Checks.New(c, e.address) })
 	if r.config.SidecarReady != nil {
 		timing := catalog.Check{Interval: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 2}
 		checks = append(checks, check.Check{Name: "sidecar", Timing: timing, Eager: true, Once: r.config.SidecarReady})

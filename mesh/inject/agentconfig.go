@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/mesh/capture"
 )
 
@@ -76,10 +77,5 @@ func agentVariable(pod *corev1.Pod, name string) string {
 
 // initContainer returns the init container with a name, or an empty one.
 func initContainer(pod *corev1.Pod, name string) corev1.Container {
-	for _, c := range pod.Spec.InitContainers {
-		if c.Name == name {
-			return c
-		}
-	}
-	return corev1.Container{}
+	return lists.First(pod.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == name })
 }

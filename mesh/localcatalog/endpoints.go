@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // kubernetesSource is the [catalog.EndpointSet.Source] of the sets that the users of a namespace write.
@@ -171,9 +172,7 @@ func (m *member) serve(i int, port Port, number uint16) {
 // that set, so there is one set for each combination of ports.
 func (c *Catalog) plainService(s *service, targets [][]target) *catalog.Service {
 	out := &catalog.Service{Name: s.Name, Headless: len(s.Addresses) == 0}
-	for _, port := range s.Ports {
-		out.Ports = append(out.Ports, port.inCatalog())
-	}
+	out.Ports = lists.Map(s.Ports, Port.inCatalog)
 	empty := catalog.EndpointSet{
 		SetKey:     catalog.SetKey{Cluster: c.config.Cluster, Service: s.Name},
 		Source:     kubernetesSource,

@@ -7,6 +7,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // TrafficStatuses returns what became of the cluster's routes, traffic policies and telemetry policies, in order.
@@ -51,9 +52,7 @@ func (c *Catalog) AccessStatuses(trustDomain string) (all []access.Status) {
 	if !c.ready {
 		return nil
 	}
-	for _, o := range c.policies.access {
-		all = append(all, c.accessStatus(o, trustDomain))
-	}
+	all = lists.Map(c.policies.access, func(o *access.Object) access.Status { return c.accessStatus(o, trustDomain) })
 	for name, o := range c.policies.resolved {
 		all = append(all, access.Status{Origin: o.Origin, Acceptance: mtlsAcceptance(o, name, c.services[name] != nil)})
 	}

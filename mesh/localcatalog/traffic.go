@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/serverport"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // rebuildTraffic attaches the routes and policies to a Service, which need not exist.
@@ -134,9 +135,7 @@ func describe(s *catalog.Service) *traffic.Service {
 			out.Ports = append(out.Ports, traffic.Port{Number: p.Number, Name: p.Name})
 		}
 	}
-	for _, b := range s.Backends {
-		out.Clusters = append(out.Clusters, b.Set.Cluster)
-	}
+	out.Clusters = lists.Map(s.Backends, func(b catalog.Backend) string { return b.Set.Cluster })
 	return out
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/internal/lists"
 )
 
 // The endpoints are covered by networks of these sizes. The first call to any address in them needs a replica, so they are small.
@@ -75,14 +76,11 @@ func (x *endpoints) set(name catalog.ServiceName, s *catalog.Service, topology *
 	}
 }
 
-func setsOf(s *catalog.Service) (sets []*catalog.EndpointSet) {
+func setsOf(s *catalog.Service) []*catalog.EndpointSet {
 	if s == nil {
 		return nil
 	}
-	for _, b := range s.Backends {
-		sets = append(sets, b.Set)
-	}
-	return sets
+	return lists.Map(s.Backends, func(b catalog.Backend) *catalog.EndpointSet { return b.Set })
 }
 
 func portsOf(backends []catalog.Backend) map[netip.AddrPort]bool {

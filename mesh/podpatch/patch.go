@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kube/podsigner"
 )
 
@@ -117,10 +118,7 @@ func (w *Workload) chosen(a *Addition) []corev1.Container {
 
 // checkConflicts returns an error if the workload's own containers conflict with the addition.
 func (w *Workload) checkConflicts(a *Addition) error {
-	var names []string
-	for _, c := range w.template.Spec.Containers {
-		names = append(names, c.Name)
-	}
+	names := lists.Map(w.template.Spec.Containers, func(c corev1.Container) string { return c.Name })
 	for _, name := range a.Containers {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("%s has no container %q; it has %s", w, name, strings.Join(names, ", "))

@@ -12,6 +12,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -142,10 +144,7 @@ func (w *Workload) route(s *corev1.Service, a *Addition) (*routing, error) {
 		}
 		return p.TargetPort
 	}
-	var targets []int32
-	for _, p := range tcpPorts(s) {
-		targets = append(targets, w.podPort(p.Port, original(p)))
-	}
+	targets := lists.Map(tcpPorts(s), func(p *corev1.ServicePort) int32 { return w.podPort(p.Port, original(p)) })
 	for i, p := range tcpPorts(s) {
 		at, served := a.listenerFor(targets[i])
 		_, redirected := before[p.Port]
@@ -209,9 +208,6 @@ func (r *routing) notes(exported bool) []string {
 }
 
 func numbers(ports []int32) string {
-	texts := make([]string, len(ports))
-	for i, p := range ports {
-		texts[i] = strconv.Itoa(int(p))
-	}
+	texts := lists.Map(ports, func(p int32) string { return strconv.Itoa(int(p)) })
 	return strings.Join(texts, ",")
 }

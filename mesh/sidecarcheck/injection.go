@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/mesh/inject"
@@ -78,11 +79,8 @@ func (in *injectionFacts) Examine(facts *installed.Facts) []feature.Examination 
 	return []feature.Examination{e, in.examineStranded(facts), running}
 }
 
-func namespaceNames(namespaces []corev1.Namespace) (names []string) {
-	for _, namespace := range namespaces {
-		names = append(names, namespace.Name)
-	}
-	return names
+func namespaceNames(namespaces []corev1.Namespace) []string {
+	return lists.Map(namespaces, func(namespace corev1.Namespace) string { return namespace.Name })
 }
 
 func (in *injectionFacts) examineWebhook(e *feature.Examination, facts *installed.Facts) {
@@ -212,10 +210,7 @@ func eachNamespace(pods []workloadPod, visit func(namespace string, pods []workl
 }
 
 func describePods(pods []workloadPod) string {
-	var names []string
-	for _, p := range pods {
-		names = append(names, p.name)
-	}
+	names := lists.Map(pods, func(p workloadPod) string { return p.name })
 	return "pod " + brief.List(names, 3) + " of namespace " + pods[0].namespace
 }
 

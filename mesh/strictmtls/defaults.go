@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/catalog/policy/defaults"
 	"github.com/federator/federator/catalog/policy/serverport"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // maxDefaults limits the defaults that "mtls list" describes.
@@ -54,9 +55,7 @@ func describeDefaults(cond *catalog.Conditions) (lines []string) {
 }
 
 func exemptions(o *defaults.Object) (all []string) {
-	for _, namespace := range o.ExceptNamespaces {
-		all = append(all, namespace+"/*")
-	}
+	all = lists.Map(o.ExceptNamespaces, func(namespace string) string { return namespace + "/*" })
 	for _, e := range o.MTLS.Exempt {
 		if e.Ports == nil {
 			all = append(all, e.Service)

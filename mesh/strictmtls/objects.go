@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kinds/policykinds"
 )
@@ -39,9 +40,7 @@ func listMTLSObjects(s *objectapi.Store, k *kinds.Kind, from objectapi.Stored) [
 	all := objectapi.ListConverted(func(o *catalog.Object) any {
 		stored := catalog.ReadMTLS(o)
 		spec := policykinds.MTLS{Callers: stored.Callers, Redirect: map[string]string{}}
-		for _, port := range stored.Ports {
-			spec.Ports = append(spec.Ports, number(port))
-		}
+		spec.Ports = lists.Map(stored.Ports, number)
 		for plaintext, secure := range stored.Redirect {
 			spec.Redirect[number(plaintext)] = number(secure)
 		}

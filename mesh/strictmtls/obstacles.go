@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/plaintextpb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // refuseBrokenRoutes refuses an mTLS policy that would make a backend of a route unusable. That
@@ -113,9 +114,7 @@ func (s *Policies) checkPlaintextCallers(
 		return nil, nil
 	}
 	question := &plaintextpb.SurveyRequest{Service: service.Name.String(), Window: durationpb.New(window)}
-	for _, port := range next.Ports {
-		question.Ports = append(question.Ports, uint32(port))
-	}
+	question.Ports = lists.Map(next.Ports, func(port uint16) uint32 { return uint32(port) })
 	if current != nil {
 		if len(next.Ports) > 0 && !slices.ContainsFunc(next.Ports, func(port uint16) bool { return !slices.Contains(current.Ports, port) }) {
 			return nil, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/rpc"
 )
 
@@ -41,9 +42,7 @@ func mtlsFromClusters(cond *catalog.Conditions) map[string][]*pb.MTLSSource {
 			continue
 		}
 		source := &pb.MTLSSource{Cluster: o.Cluster, Removed: o.MTLS.Removed}
-		for _, caller := range o.MTLS.Callers {
-			source.Callers = append(source.Callers, string(caller))
-		}
+		source.Callers = lists.Map(o.MTLS.Callers, func(caller access.Caller) string { return string(caller) })
 		service := o.Namespace + "/" + o.Name
 		sources[service] = append(sources[service], source)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // RequireMTLS requires mTLS for a service. Every cluster that exports it must list its identities, or
@@ -174,9 +175,7 @@ func (s *Policies) mtlsInfo(o *catalog.Object) *pb.MTLSInfo {
 
 func (s *Policies) describeMTLS(written string, policy *catalog.MTLS) *pb.MTLSInfo {
 	out := &pb.MTLSInfo{Service: written, Callers: policy.Callers, Redirect: map[uint32]uint32{}}
-	for _, p := range policy.Ports {
-		out.Ports = append(out.Ports, uint32(p))
-	}
+	out.Ports = lists.Map(policy.Ports, func(p uint16) uint32 { return uint32(p) })
 	for from, to := range policy.Redirect {
 		out.Redirect[uint32(from)] = uint32(to)
 	}

@@ -24,6 +24,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/mesh/inject"
 )
@@ -117,9 +118,7 @@ func (w *Server) sizing(namespace string) inject.Sizing {
 		sizing.Namespace = found.Annotations
 	}
 	ranges, _ := w.LimitRanges.LimitRanges(namespace).List(labels.Everything()) // listing a cache cannot fail
-	for _, r := range ranges {
-		sizing.Limits = append(sizing.Limits, r.Spec.Limits...)
-	}
+	sizing.Limits = lists.FlatMap(ranges, func(r *corev1.LimitRange) []corev1.LimitRangeItem { return r.Spec.Limits })
 	return sizing
 }
 

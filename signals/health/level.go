@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Level says how healthy something is. A greater level is worse.
@@ -74,11 +75,8 @@ func (h Health) has(r Reason) bool {
 }
 
 // Texts returns one line for each listed reason.
-func (h Health) Texts() (lines []string) {
-	for _, r := range h.Reasons {
-		lines = append(lines, r.String())
-	}
-	return lines
+func (h Health) Texts() []string {
+	return lists.Strings(h.Reasons)
 }
 
 // ReasonOf returns what a problem means for health. Its level is healthy if the problem is only information.

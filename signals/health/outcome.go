@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/signals"
 )
 
@@ -36,13 +37,8 @@ func (t Traffic) recent() Recent {
 	return *t.Recent
 }
 
-func (r Recent) where(accept func(Outcome) bool) (out []Outcome) {
-	for _, o := range r.Outcomes {
-		if accept(o) {
-			out = append(out, o)
-		}
-	}
-	return out
+func (r Recent) where(accept func(Outcome) bool) []Outcome {
+	return lists.Filter(r.Outcomes, accept)
 }
 
 func total(outcomes []Outcome) (n uint64) {

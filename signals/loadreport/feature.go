@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Feature returns what a replica runs and serves for load reports.
@@ -25,9 +26,6 @@ func (x *Service) Feature() feature.Feature {
 
 type snapshots []feature.Snapshot
 
-func (all snapshots) Examine(facts *feature.Facts) (out []feature.Examination) {
-	for _, s := range all {
-		out = append(out, s.Examine(facts)...)
-	}
-	return out
+func (all snapshots) Examine(facts *feature.Facts) []feature.Examination {
+	return lists.FlatMap(all, func(s feature.Snapshot) []feature.Examination { return s.Examine(facts) })
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/signals"
 )
 
@@ -134,13 +135,8 @@ type Row struct {
 type Rows []Row
 
 // Where returns the rows whose key is accepted.
-func (rows Rows) Where(accept func(Key) bool) (out Rows) {
-	for _, r := range rows {
-		if accept(r.Key) {
-			out = append(out, r)
-		}
-	}
-	return out
+func (rows Rows) Where(accept func(Key) bool) Rows {
+	return lists.Filter(rows, func(r Row) bool { return accept(r.Key) })
 }
 
 // Total returns the plain sum, in which a busy caller outweighs the others.

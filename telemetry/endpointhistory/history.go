@@ -17,6 +17,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -219,12 +220,7 @@ func backendsOf(s *catalog.Service) []catalog.Backend {
 
 // backendIn returns the zero value if the service has no endpoints in the cluster.
 func backendIn(s *catalog.Service, cluster string) catalog.Backend {
-	for _, b := range backendsOf(s) {
-		if b.Set.Cluster == cluster {
-			return b
-		}
-	}
-	return catalog.Backend{}
+	return lists.First(backendsOf(s), func(b catalog.Backend) bool { return b.Set.Cluster == cluster })
 }
 
 // NoteCrash notes that an endpoint is about to leave the catalog without having been stopped.

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/exchange"
 	"github.com/federator/federator/telemetry/endpointload/outlier"
 )
@@ -109,10 +110,7 @@ func (x *Service) ofReplica(names []catalog.ServiceName) *sum {
 // ofRegions returns the counts of this region and of the listed ones.
 func (x *Service) ofRegions(ctx context.Context, names []catalog.ServiceName, regions []string) *sum {
 	s := x.ofReplica(names)
-	var services []string
-	for _, name := range names {
-		services = append(services, name.String())
-	}
+	services := lists.Strings(names)
 	collect := func(ctx context.Context, conn *grpc.ClientConn, to exchange.Source) (*loadpb.EndpointsResponse, error) {
 		return loadpb.NewEndpointLoadClient(conn).Collect(ctx, &loadpb.CollectRequest{WholeRegion: to.IsRegion(), Services: services})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/internal/api/tappb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/telemetry/cause"
@@ -75,9 +76,7 @@ const maxServices = 1000
 
 // servicesOf returns the federated and the local services of a namespace.
 func servicesOf(v *ir.View, namespace string) (names []catalog.ServiceName) {
-	for _, s := range v.Catalog.Services() {
-		names = append(names, s.Name)
-	}
+	names = lists.Map(v.Catalog.Services(), func(s *catalog.Service) catalog.ServiceName { return s.Name })
 	if v.Local != nil {
 		for _, at := range v.Local.Directory.Nearby(namespace, maxServices) {
 			names = append(names, v.Local.Directory.Destination(at, namespace).Service)

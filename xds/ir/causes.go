@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/signals"
 )
 
@@ -50,10 +51,7 @@ const EgressPrefix = "egress/"
 
 // EgressTarget returns the target of the connections that the egress policies of a namespace deny. It has the rule.
 func EgressTarget(namespace string, policies []string) string {
-	var origins []string
-	for _, name := range policies {
-		origins = append(origins, sidecar.EgressPolicyRef(namespace, name))
-	}
+	origins := lists.Map(policies, func(name string) string { return sidecar.EgressPolicyRef(namespace, name) })
 	return EgressPrefix + brief.Clip("no exception in "+strings.Join(origins, " or "), 256, "...")
 }
 

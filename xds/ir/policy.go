@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // activePolicy returns the policy of a service or a rule as it applies now, and the time at which
@@ -42,11 +43,8 @@ type ServerLimit struct {
 }
 
 // ServerLimits returns the service's limits by caller, and its regional ones.
-func (o *Config) ServerLimits() (limits []ServerLimit) {
-	for _, l := range o.Policy.CallerLimits() {
-		limits = append(limits, ServerLimit{l, o.Name})
-	}
-	return limits
+func (o *Config) ServerLimits() []ServerLimit {
+	return lists.Map(o.Policy.CallerLimits(), func(l traffic.RateLimit) ServerLimit { return ServerLimit{l, o.Name} })
 }
 
 // CallerLimits returns the rate limits that a server enforces. Only mTLS identifies a

@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -193,10 +194,7 @@ func (c *ruleCompiler) clusterOf(group []traffic.Backend, nth int) string {
 	if len(group) == 1 {
 		return c.addCluster(backendSuffix(group[0]), group)
 	}
-	var names []string
-	for _, b := range group {
-		names = append(names, backendSuffix(b))
-	}
+	names := lists.Map(group, backendSuffix)
 	slices.Sort(names)
 	return c.addCluster("/split-"+Digest(append(names, c.identity, fmt.Sprint(nth))...), group)
 }

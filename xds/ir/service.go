@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/serverport"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 )
@@ -71,11 +72,7 @@ func newService(in locality.Input, scope, trustDomain string, now time.Time) *Se
 	if scope == "" { // only sidecars and gateways call a local Service, and they choose mTLS for each endpoint
 		s.MTLS = serverport.MTLSOf(in.Conditions, in.Service)
 	}
-	for _, p := range in.Service.Ports {
-		if p.Protocol == catalog.TCP {
-			s.Ports = append(s.Ports, p)
-		}
-	}
+	s.Ports = lists.Filter(in.Service.Ports, func(p catalog.Port) bool { return p.Protocol == catalog.TCP })
 	s.CompileRules(in.Service.Traffic, now)
 	s.addShares(in.Service.Traffic)
 	s.limitEjection(trustDomain)
@@ -99,11 +96,8 @@ func serverIdentities(s *catalog.Service, trustDomain string) []string {
 	return ids
 }
 
-func identitiesOf(s *catalog.Service, trustDomain string) (ids []string) {
-	for _, b := range s.Backends {
-		ids = append(ids, b.Set.SPIFFEIDs(trustDomain)...)
-	}
-	return ids
+func identitiesOf(s *catalog.Service, trustDomain string) []string {
+	return lists.FlatMap(s.Backends, func(b catalog.Backend) []string { return b.Set.SPIFFEIDs(trustDomain) })
 }
 
 // keepFormerServers lets clients accept the servers of a version for [RemovalTimeout] after it has

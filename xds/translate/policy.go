@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // ConfigureFilter sets the configuration of an HTTP filter for a route or a virtual host.
@@ -51,11 +52,8 @@ func NumberOr(n *uint32, fallback uint32) *wrapperspb.UInt32Value {
 const DefaultRetries = 2
 
 // GRPCConditions spells gRPC codes as xDS does: DEADLINE_EXCEEDED is "deadline-exceeded".
-func GRPCConditions(r *traffic.Retry) (conditions []string) {
-	for _, code := range r.GRPCCodes {
-		conditions = append(conditions, strings.ReplaceAll(strings.ToLower(code), "_", "-"))
-	}
-	return conditions
+func GRPCConditions(r *traffic.Retry) []string {
+	return lists.Map(r.GRPCCodes, func(code string) string { return strings.ReplaceAll(strings.ToLower(code), "_", "-") })
 }
 
 // RetryBackoff never returns a maximum below the base, which Envoy would reject. The two can come

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/internal/lists"
 )
 
 // This file translates access tables into RBAC rules that Envoy and all gRPC libraries understand.
@@ -93,10 +94,7 @@ func hasPath(list []access.Match, deny bool) *rbacv3.Permission {
 	if deny {
 		expression = parsing.DeniedPath
 	}
-	var paths []*rbacv3.Permission
-	for _, m := range list {
-		paths = append(paths, pathMatches(expression(m.Path)))
-	}
+	paths := lists.Map(list, func(m access.Match) *rbacv3.Permission { return pathMatches(expression(m.Path)) })
 	if deny {
 		return anyOf(append(paths, negated(pathMatches(parsing.Unambiguous())))...)
 	}

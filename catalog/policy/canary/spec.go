@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // The limits of a spec.
@@ -248,10 +249,7 @@ func (s Spec) Validate() []error {
 
 // FormatSteps returns steps as the command line takes them, such as "5,25,100".
 func FormatSteps(steps []int32) string {
-	var out []string
-	for _, step := range steps {
-		out = append(out, strconv.Itoa(int(step)))
-	}
+	out := lists.Map(steps, func(step int32) string { return strconv.Itoa(int(step)) })
 	return strings.Join(out, ",")
 }
 

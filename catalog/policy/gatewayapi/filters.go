@@ -10,6 +10,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -132,9 +133,7 @@ func (c *converter) withoutConnection(at string, written gateway.HTTPHeaderFilte
 // headerChanges returns nil for a filter that changes nothing.
 func (c *converter) headerChanges(at string, written *gateway.HTTPHeaderFilter) *traffic.HeaderChanges {
 	h := &traffic.HeaderChanges{Set: c.headers(at+".set", written.Set), Add: c.headers(at+".add", written.Add)}
-	for _, name := range written.Remove {
-		h.Remove = append(h.Remove, strings.ToLower(name))
-	}
+	h.Remove = lists.Map(written.Remove, strings.ToLower)
 	if len(h.Set)+len(h.Add)+len(h.Remove) == 0 {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Federation answers one command's questions about the servers of all regions. It is not safe for concurrent use.
@@ -54,7 +55,7 @@ func (f *Federation) withPolicies(policies map[string]*catalog.MTLS) map[catalog
 }
 
 // At returns the port of an endpoint without a sidecar: one for each identity with which its server may run.
-func (f *Federation) At(e Endpoint) (ports []Port) {
+func (f *Federation) At(e Endpoint) []Port {
 	ids := e.Set.DeclaredSPIFFEIDs(f.TrustDomain)
 	if len(ids) != 1 && (len(f.Conditions.MTLS) > 0 || f.Conditions.Defaults != nil) && e.Region == f.Region && f.Running().Enforces(e) {
 		ids = []string{f.Running()[e.At]}
@@ -64,10 +65,7 @@ func (f *Federation) At(e Endpoint) (ports []Port) {
 		ids = []string{unknown}
 	}
 	index := f.index(e.Region)
-	for _, id := range ids {
-		ports = append(ports, index.At(id, e.At))
-	}
-	return ports
+	return lists.Map(ids, func(id string) Port { return index.At(id, e.At) })
 }
 
 // OfPool returns the port of a pool's sidecars, as far as the federation knows the services that lead to them.

@@ -3,6 +3,8 @@ package traffic
 import (
 	"slices"
 	"time"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // Config decides how requests reach one service. It is never changed. A nil Config is that of a
@@ -73,16 +75,11 @@ type Source struct {
 // RulesFor returns the rules that a client in a cluster obeys on a port. The first that matches
 // applies, and a request that matches none fails. The result is empty if no route governs the
 // client, and all requests then go to the service's own endpoint set.
-func (c *Config) RulesFor(port uint16, cluster string) (rules []Rule) {
+func (c *Config) RulesFor(port uint16, cluster string) []Rule {
 	if c == nil {
 		return nil
 	}
-	for _, r := range c.Rules {
-		if r.Port == port && (r.Cluster == "" || r.Cluster == cluster) {
-			rules = append(rules, r)
-		}
-	}
-	return rules
+	return lists.Filter(c.Rules, func(r Rule) bool { return r.Port == port && (r.Cluster == "" || r.Cluster == cluster) })
 }
 
 // SplitFor returns the split of a port for the clients in a region, or nil. With an empty cluster it

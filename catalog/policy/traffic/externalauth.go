@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/lazyregexp"
+	"github.com/federator/federator/internal/lists"
 )
 
 // ExternalAuth asks a server whether each request may pass. It has the fields of the Gateway API's filter of that name.
@@ -151,9 +152,7 @@ func (a *ExternalAuth) OverrideHeaders() []string {
 func (a *ExternalAuth) ForwardsBody() bool { return a.ForwardBody != nil && a.ForwardBody.MaxSize > 0 }
 
 func lowered(names []string) (all []string) {
-	for _, name := range names {
-		all = append(all, strings.ToLower(name))
-	}
+	all = lists.Map(names, strings.ToLower)
 	slices.Sort(all)
 	return slices.Compact(all)
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // MaxFaultDuration is the longest time for which one version of a policy can inject a fault.
@@ -134,13 +136,8 @@ func (s Settings) CallerLimits() []RateLimit { return s.rateLimits(true) }
 // ClientLimits returns the rate limits that each client's Envoy enforces.
 func (s Settings) ClientLimits() []RateLimit { return s.rateLimits(false) }
 
-func (s Settings) rateLimits(atServers bool) (limits []RateLimit) {
-	for _, l := range s.RateLimits {
-		if atServers == (l.Caller != "" || l.IsRegional()) {
-			limits = append(limits, l)
-		}
-	}
-	return limits
+func (s Settings) rateLimits(atServers bool) []RateLimit {
+	return lists.Filter(s.RateLimits, func(l RateLimit) bool { return atServers == (l.Caller != "" || l.IsRegional()) })
 }
 
 // An Envoy tells the rate limit service in descriptors which limits a request is subject to. Each descriptor stands for

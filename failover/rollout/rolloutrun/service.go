@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/rolloutpb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Service serves "federator rollout".
@@ -80,9 +81,7 @@ func (s *Service) List(_ context.Context, r *rolloutpb.ListRequest) (*rolloutpb.
 	}
 	slices.SortStableFunc(all, func(a, b canary.Summary) int { return b.Created.Compare(a.Created) })
 	out := &rolloutpb.ListResponse{}
-	for _, summary := range all {
-		out.Rollouts = append(out.Rollouts, encode(summary))
-	}
+	out.Rollouts = lists.Map(all, func(summary canary.Summary) []byte { return encode(summary) })
 	return out, nil
 }
 

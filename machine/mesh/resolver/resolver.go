@@ -18,6 +18,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/meshpb"
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -61,10 +62,7 @@ func New(ctx context.Context, replica meshpb.NamesClient, key uint64, log *slog.
 
 // SetNameservers replaces the servers that get the queries for other zones.
 func (r *Resolver) SetNameservers(addresses []netip.Addr, port uint16) {
-	var servers []string
-	for _, a := range addresses {
-		servers = append(servers, netip.AddrPortFrom(a, port).String())
-	}
+	servers := lists.Map(addresses, func(a netip.Addr) string { return netip.AddrPortFrom(a, port).String() })
 	r.nameservers.Store(&servers)
 }
 

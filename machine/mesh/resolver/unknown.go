@@ -10,6 +10,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/federator/federator/internal/api/meshpb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -52,10 +53,7 @@ type heldName struct {
 
 // SetSearchDomains replaces the domains that the program's resolver appends to names.
 func (r *Resolver) SetSearchDomains(domains []string) {
-	var search []string
-	for _, domain := range domains {
-		search = append(search, "."+dns.CanonicalName(domain))
-	}
+	search := lists.Map(domains, func(domain string) string { return "." + dns.CanonicalName(domain) })
 	slices.SortFunc(search, func(a, b string) int { return len(b) - len(a) })
 	r.unknown.mu.Lock()
 	defer r.unknown.mu.Unlock()

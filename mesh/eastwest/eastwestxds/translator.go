@@ -9,6 +9,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 )
@@ -83,9 +84,7 @@ func (b clustersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resou
 
 // announcingClusters returns the sorted names of the second clusters of some exports.
 func announcingClusters(authorities []string) (names []string) {
-	for _, authority := range authorities {
-		names = append(names, authority+announcingSuffix)
-	}
+	names = lists.Map(authorities, func(authority string) string { return authority + announcingSuffix })
 	slices.Sort(names)
 	return names
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 )
@@ -141,10 +142,7 @@ func (b routesBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resourc
 	}
 	shape := v.Shape() // before the services, which must not be older
 	byService := translate.Reuse(m, v.Matching(proxy.routed()), revisionOf, routesOf)
-	var parts []*translate.Resource
-	for _, part := range byService {
-		parts = append(parts, part.routes)
-	}
+	parts := lists.Map(byService, func(part *serviceRoutes) *translate.Resource { return part.routes })
 	r := translate.JoinRoutes(translate.EncodeRoutes(otherHosts()), parts)
 	r.Splits = &translate.Splits{Builder: b, Shape: shape, Overrides: (&overrides{held: byService, translate: routesOf}).of}
 	return []*translate.Resource{r}

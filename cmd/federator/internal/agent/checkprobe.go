@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/install"
 	"github.com/federator/federator/install/probe"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -81,9 +82,7 @@ func (a *app) probeFromReplicas(ctx context.Context, flags probeFlags, all *pb.C
 	a.Progress(found.Tried())
 	all.Checked = append(all.Checked, connprobe.Check)
 	added := &pb.CheckResponse{}
-	for _, p := range problems {
-		added.Problems = append(added.Problems, p.Proto(connprobe.Check))
-	}
+	added.Problems = lists.Map(problems, func(p feature.Problem) *pb.Problem { return p.Proto(connprobe.Check) })
 	all.Problems = append(all.Problems, added.Problems...)
 	addHealth(all, added)
 	sortProblems(all)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/yamlfile"
 	"github.com/federator/federator/source/file"
 )
@@ -75,7 +76,7 @@ func (a *App) CheckFile(path string, validator validator) error {
 }
 
 // errorsOf returns all validation errors of a file, including those that the error's text omits.
-func errorsOf(err error) (out []problem) {
+func errorsOf(err error) []problem {
 	var servicesFileErrors file.Mistakes
 	var yamlErrors yamlfile.Mistakes
 	switch {
@@ -86,8 +87,5 @@ func errorsOf(err error) (out []problem) {
 	case !errors.As(err, &yamlErrors):
 		return []problem{{Reason: err.Error()}}
 	}
-	for _, m := range yamlErrors {
-		out = append(out, problem(m))
-	}
-	return out
+	return lists.Map(yamlErrors, func(m yamlfile.Mistake) problem { return problem(m) })
 }

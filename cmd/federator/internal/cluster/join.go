@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/agent"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/replica"
@@ -73,12 +74,7 @@ its context or of --cluster. Both clusters must be in one network, and at most 1
 // checkJoinArgs checks that the arguments select exactly one form of join: by token or by context.
 func (a *app) checkJoinArgs(cmd *cobra.Command, args, machineOnly, clusterOnly []string) error {
 	firstPassed := func(names []string) string {
-		for _, name := range names {
-			if cmd.Flags().Changed(name) {
-				return name
-			}
-		}
-		return ""
+		return lists.First(names, cmd.Flags().Changed)
 	}
 	usageError := func(format string, args ...any) error {
 		return usage.Errorf(format+"; see %s --help", append(args, cmd.CommandPath())...)

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/install/keeping"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 )
 
 // maxPolicyChecks limits the services of a plan whose NetworkPolicies are examined, because each takes two requests.
@@ -23,10 +24,7 @@ func WarnOfNetworkPolicies(ctx context.Context, flags *connect.Flags, r *pb.Plan
 	if err != nil || json.Unmarshal(r.GetPlan(), &plan) != nil || plan.Kind != catalog.DrillEvacuate {
 		return
 	}
-	var services []string
-	for _, g := range plan.Groups {
-		services = append(services, g.Services...)
-	}
+	services := lists.FlatMap(plan.Groups, func(g drill.Group) []string { return g.Services })
 	firewall := keeping.ReadFirewall(ctx, cluster, plan.Scope.Service.Namespace)
 	for _, service := range services[:min(len(services), maxPolicyChecks)] {
 		namespace, name, _ := strings.Cut(service, "/")

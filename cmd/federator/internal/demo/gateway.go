@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/dataplane/envoyprocess"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/internal/host/child"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -67,10 +68,7 @@ func (l *Lab) StartGateway(ctx context.Context) {
 		l.gatewayProblem = fmt.Sprintf("\nThe ingress gateway did not start; it requires Envoy 1.40 or later: %v\n", err)
 		return
 	}
-	var failURLs []string
-	for _, e := range l.endpointsIn("us-west", "shop/checkout") {
-		failURLs = append(failURLs, e.FailURL)
-	}
+	failURLs := lists.Map(l.endpointsIn("us-west", "shop/checkout"), func(e *Endpoint) string { return e.FailURL })
 	l.gatewayGuide = fmt.Sprintf(`
 Send a request through the ingress gateway of us-west. Then fail that region's endpoints, and send another:
   curl http://%s:%s/

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // Guide returns what "federator dev" prints when it is ready: the web page and a few commands to try. It saves more in
@@ -72,10 +74,7 @@ destination whenever that changes. To connect your own client or Envoy, see docs
 func (l *Lab) hostName(service string) string { return strings.TrimSuffix(dnsName(service, l), ".") }
 
 func (l *Lab) replicaPIDs(region string) string {
-	var pids []string
-	for _, r := range l.replicasIn(region) {
-		pids = append(pids, fmt.Sprint(r.PID))
-	}
+	pids := lists.Map(l.replicasIn(region), func(r *Replica) string { return fmt.Sprint(r.PID) })
 	return strings.Join(pids, " ")
 }
 

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -95,12 +96,7 @@ func (s *Story) checkVictimStillServed(t time.Time, what string) measurement {
 	wanted := dnsName("catalog", s.Lab)
 	outside := s.outside(victim)
 	asked := s.watch.since(t, func(l *lookup) bool { return outside(l.replica) && l.name == wanted })
-	var without []lookup
-	for _, l := range asked {
-		if !l.has(network) {
-			without = append(without, l)
-		}
-	}
+	without := lists.Filter(asked, func(l lookup) bool { return !l.has(network) })
 	m := measurement{what: what, note: fmt.Sprintf("in all of %d answers", len(asked))}
 	switch {
 	case len(asked) == 0:

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -136,13 +138,7 @@ func (p *Plan) addEndpoints(s site, port int) {
 }
 
 func (p *Plan) replicasIn(region string) []*Replica {
-	var found []*Replica
-	for _, r := range p.Replicas {
-		if r.Region == region {
-			found = append(found, r)
-		}
-	}
-	return found
+	return lists.Filter(p.Replicas, func(r *Replica) bool { return r.Region == region })
 }
 
 // endpointsIn returns the endpoints of a region, of one service unless service is "".
@@ -161,10 +157,7 @@ func (p *Plan) services(s site) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Services of cluster %s. Edit this file: the agents watch it.\n", s.cluster)
 	fmt.Fprintf(&b, "clients:\n  - {prefix: 127.10.%d.0/25, zone: a}\n  - {prefix: 127.10.%d.128/25, zone: b}\nservices:\n", s.number, s.number)
-	var services []string
-	for _, e := range p.endpointsIn(s.region, "") {
-		services = append(services, e.Service)
-	}
+	services := lists.Map(p.endpointsIn(s.region, ""), func(e *Endpoint) string { return e.Service })
 	for _, service := range slices.Compact(services) {
 		endpoints := p.endpointsIn(s.region, service)
 		_, port, _ := strings.Cut(endpoints[0].Address, ":")

@@ -24,6 +24,7 @@ import (
 	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 )
 
 // planTimeout is how long an evacuation waits for its plan, which it only prints.
@@ -299,10 +300,7 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 			return
 		}
 		p.Gap()
-		var notFollowedBy []string
-		for _, e := range all {
-			notFollowedBy = append(notFollowedBy, e.GetNotFollowedBy()...)
-		}
+		notFollowedBy := lists.FlatMap(all, (*pb.EvacuationInfo).GetNotFollowedBy)
 		slices.Sort(notFollowedBy)
 		warnOfRegions(p, slices.Compact(notFollowedBy))
 		if missing := r.GetUnmeasuredRegions(); len(missing) > 0 {

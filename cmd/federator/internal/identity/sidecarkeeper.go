@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/svid"
 )
@@ -38,10 +39,7 @@ func (s *SidecarPod) Keeper(a *cli.App, log *slog.Logger, dir, pinsFile string) 
 		if err != nil {
 			return nil, err
 		}
-		var pins []string
-		for _, pin := range got.Pins {
-			pins = append(pins, pin.String())
-		}
+		pins := lists.Strings(got.Pins)
 		if err := files.WriteIfChanged(pinsFile, []byte(strings.Join(pins, ",")), 0o644); err != nil {
 			log.Warn("could not save the root pins", "error", err)
 		}

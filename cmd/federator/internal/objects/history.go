@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 )
 
@@ -158,10 +159,7 @@ func (c commands) printRevision(o kinds.Object, versions []*kindspb.Version, r r
 		return written.GetGeneration() != r.generation || r.region != "" && written.GetRegion() != r.region
 	})
 	if len(matching) == 0 || len(matching) > 1 && r.region == "" {
-		var known []string
-		for _, report := range reportsOfVersions(versions) {
-			known = append(known, report.Revision)
-		}
+		known := lists.Map(reportsOfVersions(versions), func(report versionReport) string { return report.Revision })
 		return fmt.Errorf("--revision: expected one of the kept versions of %s, which are %s", o, strings.Join(slices.Compact(known), ", "))
 	}
 	v := matching[len(matching)-1] // a restored region may have written a generation twice

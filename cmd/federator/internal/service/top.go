@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -132,10 +133,7 @@ func onlyGateway(filter *loadpb.Key, gateway string) error {
 }
 
 func topFields() string {
-	var fields []string
-	for _, c := range topColumns {
-		fields = append(fields, c.field)
-	}
+	fields := lists.Map(topColumns, func(c topColumn) string { return c.field })
 	return strings.Join(fields, ", ")
 }
 

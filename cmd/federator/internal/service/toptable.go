@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/signals"
 )
 
@@ -304,19 +305,13 @@ func (v topView) showTable(p *output.Printer, rows []*loadpb.TopRow, groups ...c
 		return
 	}
 	columns := slices.DeleteFunc(slices.Clone(topColumns), func(c topColumn) bool { return !slices.Contains(v.by, c.field) })
-	var headings []any
-	for _, c := range columns {
-		headings = append(headings, c.heading)
-	}
+	headings := lists.Map(columns, func(c topColumn) any { return c.heading })
 	for _, f := range groups {
 		headings = append(headings, f.headings...)
 	}
 	p.Heading(headings...)
 	for _, row := range rows {
-		var cells []any
-		for _, c := range columns {
-			cells = append(cells, c.cell(row.GetKey()))
-		}
+		cells := lists.Map(columns, func(c topColumn) any { return c.cell(row.GetKey()) })
 		for _, f := range groups {
 			cells = append(cells, f.cells(row)...)
 		}

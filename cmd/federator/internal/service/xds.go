@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/relay"
 	"github.com/federator/federator/xds/summary"
 	"github.com/federator/federator/xds/translate/envoy"
@@ -49,10 +50,7 @@ func (a *app) xdsClientsCmd() *cobra.Command {
 
 // xdsTargets lists the first targets of a stream; "--output json" has more.
 func xdsTargets(c *pb.XDSClient) string {
-	var names []string
-	for _, target := range c.GetTargets()[:min(len(c.GetTargets()), 2)] {
-		names = append(names, target.GetName())
-	}
+	names := lists.Map(c.GetTargets()[:min(len(c.GetTargets()), 2)], (*pb.XDSTarget).GetName)
 	if more := int(c.GetTargetCount()) - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("+%d", more))
 	}
