@@ -10,8 +10,6 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
@@ -82,21 +80,15 @@ func (b *Config) replicasCluster(secrets string) *clusterv3.Cluster {
 		Interval: durationpb.New(7 * time.Second),
 		Timeout:  durationpb.New(5 * time.Second),
 	}}
-	explicit := &httpv3.HttpProtocolOptions_ExplicitHttpConfig{
-		ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: options},
-	}
-	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(&httpv3.HttpProtocolOptions{
-		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: explicit},
-	})
+	http2 := &httpv3.HttpProtocolOptions{UpstreamProtocolOptions: envoy.OnlyHTTP2(options)}
+	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(http2)
 	return c
 }
 
 // EnvoySecrets returns, by file name, the SDS resources that lead Envoy to the SVID's files.
 // They belong into [envoy.Proxy.Secrets], and hold paths only.
 func (b *Config) EnvoySecrets() map[string][]byte {
-	file := func(name string) *corev3.DataSource {
-		return &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: path.Join(b.SVID, name)}}
-	}
+	file := func(name string) *corev3.DataSource { return translate.InFile(path.Join(b.SVID, name)) }
 	folder := &corev3.WatchedDirectory{Path: b.SVID}
 	out := map[string][]byte{}
 	for _, s := range []*tlsv3.Secret{
@@ -122,18 +114,11 @@ func addMetrics(m envoy.Metrics, bootstrap, staticResources Document, admin neti
 	default:
 		to = ir.SocketAt(admin)
 	}
-	onlyMetrics := &routev3.RouteMatch{
-		PathSpecifier: &routev3.RouteMatch_Path{Path: envoy.MetricsPath},
-		Headers:       []*routev3.HeaderMatcher{{Name: ":method", HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: translate.Matcher(http.MethodGet)}}},
-	}
 	routes := translate.ForAnyHost(envoy.MetricsName,
-		hidingSignals(&routev3.Route{Match: onlyMetrics, Action: &routev3.Route_Route{Route: translate.ToCluster(envoy.MetricsName)}}),
+		hidingSignals(forwardGet(envoy.MetricsPath, envoy.MetricsName)),
 		envoy.DirectResponse(translate.AnyPath(), http.StatusNotFound, "this port serves only GET "+envoy.MetricsPath))
-	staticResources["listeners"] = []json.RawMessage{translate.EnvoyJSON(envoy.SocketListener(envoy.MetricsName, m.Listen, translate.Chain(&hcmv3.HttpConnectionManager{
-		StatPrefix: envoy.MetricsName, RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes}, HttpFilters: statusFilters(),
-		RequestHeadersTimeout:     durationpb.New(envoy.RequestHeadersTimeout),
-		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(envoy.MetricsIdleTimeout)},
-	}, nil)))}
+	chain := translate.Chain(envoy.StatusManager(envoy.MetricsName, routes, statusFilters()...), nil)
+	staticResources["listeners"] = []json.RawMessage{translate.EnvoyJSON(envoy.SocketListener(envoy.MetricsName, m.Listen, chain))}
 	c := envoy.ListenerCluster(envoy.MetricsName, &endpointv3.Endpoint{Address: to})
 	c.CircuitBreakers = nil
 	return c

@@ -6,7 +6,6 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/dataplane/tunnel"
 	"github.com/federator/federator/mesh/eastwest/eastwestxds"
@@ -44,7 +43,7 @@ func (b *Config) tunnelGateway(id string, metadata Document, secrets string, adm
 	runtime := Document{"overload.premature_reset_total_stream_count": 1_000_000_000}
 	replicas := b.replicasCluster(secrets)
 	// Envoy would otherwise start without its configuration after 15 seconds.
-	source := &corev3.ConfigSource{ResourceApiVersion: corev3.ApiVersion_V3, ConfigSourceSpecifier: translate.OverADS().GetConfigSourceSpecifier(), InitialFetchTimeout: durationpb.New(0)}
+	source := translate.AwaitedOverADS()
 	// The lanes are left out, because each of their connections passes a relay.
 	const queueing = "tunnel|relay|egress"
 	stats = append(stats, Document{"safe_regex": Document{"regex": acceptStatistics(queueing)}})

@@ -12,7 +12,6 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/dataplane/sidecar"
@@ -109,28 +108,18 @@ func statusListener(addresses []netip.Addr) *listenerv3.Listener {
 
 // statusRoutes pass the requests for readiness to a cluster, and those for metrics to the admin socket.
 func statusRoutes(readyPath, readyCluster string) *routev3.RouteConfiguration {
-	get := func(path, cluster string) *routev3.Route {
-		return &routev3.Route{
-			Match: &routev3.RouteMatch{
-				PathSpecifier: &routev3.RouteMatch_Path{Path: path},
-				Headers:       []*routev3.HeaderMatcher{translate.HasHeader(":method", translate.Matcher(http.MethodGet))},
-			},
-			Action: &routev3.Route_Route{Route: translate.ToCluster(cluster)},
-		}
-	}
 	others := envoy.DirectResponse(translate.AnyPath(), http.StatusNotFound,
 		"this port serves only GET "+readyPath+" and GET "+envoy.MetricsPath)
-	return translate.ForAnyHost(statusName, get(readyPath, readyCluster), hidingSignals(get(envoy.MetricsPath, statusName)), others)
+	metrics := hidingSignals(forwardGet(envoy.MetricsPath, statusName))
+	return translate.ForAnyHost(statusName, forwardGet(readyPath, readyCluster), metrics, others)
+}
+
+func forwardGet(path, cluster string) *routev3.Route {
+	return &routev3.Route{Match: envoy.GetRequests(path), Action: &routev3.Route_Route{Route: translate.ToCluster(cluster)}}
 }
 
 func statusChain(routes *routev3.RouteConfiguration) []*listenerv3.FilterChain {
-	return translate.Chain(&hcmv3.HttpConnectionManager{
-		StatPrefix:                statusName,
-		RouteSpecifier:            &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes},
-		HttpFilters:               statusFilters(),
-		RequestHeadersTimeout:     durationpb.New(envoy.RequestHeadersTimeout),
-		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(envoy.MetricsIdleTimeout)},
-	}, nil)
+	return translate.Chain(envoy.StatusManager(statusName, routes, statusFilters()...), nil)
 }
 
 // NoteOutOfMemory makes the next Envoy with a bootstrap tell the replicas that its predecessor was killed.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // Envoy looks an address up in a trie, so a request costs the same for any length of a list. Short lists are in the
@@ -28,8 +28,8 @@ import (
 const listsHeader = ownPrefix + "lists"
 
 // inNetworks matches the addresses of some valid entries of a list.
-func inNetworks(address proto.Message, networks []string) *predicate {
-	return valueIn(address, &ipv3.Ip{StatPrefix: addressFilter, CidrRanges: cidrRanges(networks)})
+func inNetworks(address proto.Message, networks []string) *xdsmatch.Predicate {
+	return xdsmatch.Custom("input", address, "set", &ipv3.Ip{StatPrefix: addressFilter, CidrRanges: cidrRanges(networks)})
 }
 
 // cidrRanges leaves out a repeated network, for which Envoy would reject a listener.
@@ -45,15 +45,15 @@ func cidrRanges(networks []string) (ranges []*corev3.CidrRange) {
 }
 
 // refusedBy matches the addresses that a policy refuses.
-func refusedBy(p *edgepolicy.Resolved, address proto.Message) *predicate {
-	var reasons []*predicate
+func refusedBy(p *edgepolicy.Resolved, address proto.Message) *xdsmatch.Predicate {
+	var reasons []*xdsmatch.Predicate
 	if allowed := p.Spec.ClientAddresses.Allow; len(allowed) > 0 {
-		reasons = append(reasons, not(inNetworks(address, allowed)))
+		reasons = append(reasons, xdsmatch.Not(inNetworks(address, allowed)))
 	}
 	if denied := p.Spec.ClientAddresses.Deny; len(denied) > 0 {
 		reasons = append(reasons, inNetworks(address, denied))
 	}
-	return either(reasons...)
+	return xdsmatch.Either(reasons...)
 }
 
 // shortLists applies the short lists of a rule. If anything depends on the client's address, it must be known.
@@ -64,7 +64,7 @@ func shortLists(e *edgepolicy.Effective) *rbacfilterv3.RBACPerRoute {
 	if len(e.Addresses) == 0 && !slices.ContainsFunc(e.Limits, countsByAddress) {
 		return nil
 	}
-	verdicts := []*verdict{deny(unknownClient, headerHas(clientHeader, equalTo(unnamed)))}
+	verdicts := []*verdict{deny(unknownClient, headerHas(clientHeader, xdsmatch.Exact(unnamed)))}
 	for _, p := range e.Addresses {
 		if !p.Spec.ClientAddresses.IsLong() {
 			verdicts = append(verdicts, deny(p.ID(), refusedBy(p, &inputsv3.SourceIPInput{})))
@@ -101,19 +101,19 @@ func longLists(g *ingress.Gateway) *rbacfilterv3.RBAC {
 			}
 		}
 	}
-	unknown := headerHas(listsHeader, containing(","))
-	verdicts := []*verdict{allow(not(unknown))}
-	var known []*predicate
+	unknown := headerHas(listsHeader, xdsmatch.Contains(","))
+	verdicts := []*verdict{allow(xdsmatch.Not(unknown))}
+	var known []*xdsmatch.Predicate
 	for _, names := range slices.Sorted(maps.Keys(combinations)) {
-		known = append(known, headerHas(listsHeader, equalTo(names)))
+		known = append(known, headerHas(listsHeader, xdsmatch.Exact(names)))
 	}
 	if len(known) > 0 {
-		unknown = not(either(known...))
+		unknown = xdsmatch.Not(xdsmatch.Either(known...))
 	}
 	verdicts = append(verdicts, deny("unknown-list", unknown))
 	for _, p := range slices.SortedFunc(maps.Keys(policies), func(a, b *edgepolicy.Resolved) int { return strings.Compare(a.ID(), b.ID()) }) {
-		applies := headerHas(listsHeader, containing(","+p.ID()+","))
-		verdicts = append(verdicts, deny(p.ID(), both(applies, refusedBy(p, &inputsv3.SourceIPInput{}))))
+		applies := headerHas(listsHeader, xdsmatch.Contains(","+p.ID()+","))
+		verdicts = append(verdicts, deny(p.ID(), xdsmatch.Both(applies, refusedBy(p, &inputsv3.SourceIPInput{}))))
 	}
 	return &rbacfilterv3.RBAC{Matcher: allowUnless(verdicts...)}
 }
@@ -122,7 +122,7 @@ func longLists(g *ingress.Gateway) *rbacfilterv3.RBAC {
 func connectionRules(g edgepolicy.Gateway) *networkrbacv3.RBAC {
 	config := &networkrbacv3.RBAC{StatPrefix: connectionFilter}
 	if g.Default != nil && g.Default.Failure != "" {
-		config.Matcher = &xdsmatcherv3.Matcher{OnNoMatch: deny("invalid-policy", nil).GetOnMatch()}
+		config.Matcher = xdsmatch.Always(deny("invalid-policy", nil).GetOnMatch())
 	}
 	if g.Default == nil || len(g.Default.Addresses) == 0 {
 		return config
@@ -131,8 +131,8 @@ func connectionRules(g edgepolicy.Gateway) *networkrbacv3.RBAC {
 	var verdicts []*verdict
 	if g.ProxyProtocol {
 		address = &inputsv3.FilterStateInput{Key: clientState}
-		named := either(valueHas(address, containing(".")), valueHas(address, containing(":")))
-		verdicts = append(verdicts, deny(unknownClient, not(named)))
+		named := xdsmatch.Either(valueHas(address, xdsmatch.Contains(".")), valueHas(address, xdsmatch.Contains(":")))
+		verdicts = append(verdicts, deny(unknownClient, xdsmatch.Not(named)))
 	}
 	for _, p := range g.Default.Addresses {
 		verdicts = append(verdicts, deny(p.ID(), refusedBy(p, address)))

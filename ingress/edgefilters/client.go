@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -25,6 +24,8 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // This file decides who the client is, and what the backend is told about it.
@@ -64,14 +65,8 @@ func Listener(g *ingress.Gateway, _ *ingress.Port, l *listenerv3.Listener) {
 	if !g.Edge.ProxyProtocol {
 		return
 	}
-	l.ListenerFilters = slices.Insert(l.ListenerFilters, 0, &listenerv3.ListenerFilter{
-		Name:       "proxy_protocol",
-		ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&proxyprotocolv3.ProxyProtocol{})},
-	})
-	findClient := &listenerv3.Filter{
-		Name:       clientFilter,
-		ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: translate.Pack(clientOfConnection())},
-	}
+	l.ListenerFilters = slices.Insert(l.ListenerFilters, 0, translate.ListenerFilter("proxy_protocol", &proxyprotocolv3.ProxyProtocol{}))
+	findClient := translate.NetworkFilter(clientFilter, clientOfConnection())
 	for _, chain := range l.GetFilterChains() {
 		if len(chain.GetFilters()) > 0 {
 			chain.Filters = slices.Insert(chain.Filters, 0, findClient)
@@ -82,13 +77,9 @@ func Listener(g *ingress.Gateway, _ *ingress.Port, l *listenerv3.Listener) {
 // clientOfConnection sets [clientState]. After the commands UNKNOWN and LOCAL, Envoy keeps the address of its peer.
 func clientOfConnection() *networkstatev3.Config {
 	set := func(key, format string) *filterstatev3.FilterStateValue {
-		return &filterstatev3.FilterStateValue{
-			Key:        &filterstatev3.FilterStateValue_ObjectKey{ObjectKey: key},
-			FactoryKey: "envoy.string",
-			Value: &filterstatev3.FilterStateValue_FormatString{FormatString: &corev3.SubstitutionFormatString{
-				Format: &corev3.SubstitutionFormatString_TextFormatSource{TextFormatSource: inline(format)},
-			}},
-		}
+		value := envoy.FilterState(key, format)
+		value.FactoryKey = "envoy.string"
+		return value
 	}
 	// CEL gets these values as bytes, which it cannot search.
 	return &networkstatev3.Config{OnNewConnection: []*filterstatev3.FilterStateValue{
@@ -165,18 +156,18 @@ func Manager(g *ingress.Gateway, fromProxy bool, m *hcmv3.HttpConnectionManager)
 		mutations = append(mutations, aliasRemovals(protected)...)
 	}
 	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions,
-		extension("client", &earlyheadersv3.HeaderMutation{Mutations: append(mutations, after...)}))
+		translate.Extension("client", &earlyheadersv3.HeaderMutation{Mutations: append(mutations, after...)}))
 }
 
 // refuseUnreadable refuses a request if Envoy has not taken a plain address from its X-Forwarded-For. Only an address
 // from that header has the port 0.
 func refuseUnreadable() *hcmv3.HttpFilter {
-	mapped := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: "::ffff:"}}
+	mapped := xdsmatch.Prefix("::ffff:")
 	return translate.HTTPFilter(clientFilter, &rbacfilterv3.RBAC{Matcher: allowUnless(
-		allow(headerHas(clientHeader, equalTo(unnamed))),
-		deny(unknownClient, not(valueHas(&inputsv3.SourcePortInput{}, equalTo("0")))),
+		allow(headerHas(clientHeader, xdsmatch.Exact(unnamed))),
+		deny(unknownClient, xdsmatch.Not(valueHas(&inputsv3.SourcePortInput{}, xdsmatch.Exact("0")))),
 		deny(unknownClient, headerHas(externalAddressHeader, mapped)),
-		deny(unknownClient, headerHas(externalAddressHeader, containing("%"))),
+		deny(unknownClient, headerHas(externalAddressHeader, xdsmatch.Contains("%"))),
 	)})
 }
 
@@ -185,7 +176,7 @@ func explainUnknownClient() *hcmv3.ResponseMapper {
 	return &hcmv3.ResponseMapper{
 		Filter:     answersWith("response.code_details == 'rbac_access_denied_matched_policy[" + unknownClient + "]'"),
 		StatusCode: wrapperspb.UInt32(http.StatusBadRequest),
-		Body:       inline("federator: the load balancer has not named a valid address of the client\n"),
+		Body:       translate.InlineText("federator: the load balancer has not named a valid address of the client\n"),
 	}
 }
 
@@ -210,10 +201,7 @@ func forwardingHeaders() []*mutationv3.HeaderMutation {
 
 // SetHeader returns the mutation that gives a header a value, which is a format of Envoy.
 func SetHeader(name, format string) *mutationv3.HeaderMutation {
-	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Append{Append: &corev3.HeaderValueOption{
-		Header:       &corev3.HeaderValue{Key: name, Value: format},
-		AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
-	}}}
+	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Append{Append: envoy.SetHeader(name, format)}}
 }
 
 // removal removes a header. A star at the end of the name stands for any text.

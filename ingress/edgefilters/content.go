@@ -1,8 +1,6 @@
 package edgefilters
 
 import (
-	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	matchingv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/matching/v3"
@@ -23,7 +21,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // This file has the sections that do not depend on the client: request IDs, the size of bodies, gRPC-Web, compression
@@ -61,32 +61,30 @@ func changeRequest(changes ...*mutationv3.HeaderMutation) *headermutationv3.Head
 // slot returns a filter that does nothing, unless a route fills it with [inSlot]. It stands in for the filters that
 // routes cannot configure.
 func slot(name string) *hcmv3.HttpFilter {
-	return translate.HTTPFilter(name, &matchingv3.ExtensionWithMatcher{ExtensionConfig: extension(name, &compositev3.Composite{})})
+	return translate.HTTPFilter(name, &matchingv3.ExtensionWithMatcher{ExtensionConfig: translate.Extension(name, &compositev3.Composite{})})
 }
 
 func inSlot(name string, filters ...proto.Message) *matchingv3.ExtensionWithMatcherPerRoute {
-	return &matchingv3.ExtensionWithMatcherPerRoute{XdsMatcher: &xdsmatcherv3.Matcher{OnNoMatch: execute(name, filters)}}
+	return &matchingv3.ExtensionWithMatcherPerRoute{XdsMatcher: xdsmatch.Always(execute(name, filters))}
 }
 
 // execute runs some filters in a slot, in order.
-func execute(slot string, filters []proto.Message) *xdsmatcherv3.Matcher_OnMatch {
+func execute(slot string, filters []proto.Message) *xdsmatch.Choice {
 	switch len(filters) {
 	case 0:
 		return action(&actionv3.SkipFilter{})
 	case 1:
-		return action(&compositev3.ExecuteFilterAction{TypedConfig: extension(slot, filters[0])})
+		return action(&compositev3.ExecuteFilterAction{TypedConfig: translate.Extension(slot, filters[0])})
 	}
 	chain := &compositev3.FilterChainConfiguration{}
 	for _, filter := range filters {
-		chain.TypedConfig = append(chain.TypedConfig, extension(slot, filter))
+		chain.TypedConfig = append(chain.TypedConfig, translate.Extension(slot, filter))
 	}
 	return action(&compositev3.ExecuteFilterAction{FilterChain: chain})
 }
 
-func action(config proto.Message) *xdsmatcherv3.Matcher_OnMatch {
-	return &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
-		Action: &xdscorev3.TypedExtensionConfig{Name: "action", TypedConfig: translate.Pack(config)},
-	}}
+func action(config proto.Message) *xdsmatch.Choice {
+	return xdsmatch.Action("action", config)
 }
 
 // requestFilters fills the [requestSlot], whose last filters are those of a check.
@@ -105,16 +103,11 @@ func requestFilters(e *edgepolicy.Effective, check []proto.Message) *matchingv3.
 		return inSlot(requestSlot, filters...)
 	}
 	limit := &bodysizev3.BodySizeLimit{MaxRequestBytes: wrapperspb.UInt64(uint64(e.MaxBodyBytes))}
-	config := inSlot(requestSlot, append([]proto.Message{limit}, filters...)...)
-	upgrade := translate.Pack(&matcherv3.HttpRequestHeaderMatchInput{HeaderName: "upgrade"})
+	limited := execute(requestSlot, append([]proto.Message{limit}, filters...))
 	unlimited := execute(requestSlot, filters)
-	config.XdsMatcher.MatcherType = &xdsmatcherv3.Matcher_MatcherTree_{MatcherTree: &xdsmatcherv3.Matcher_MatcherTree{
-		Input: &xdscorev3.TypedExtensionConfig{Name: "upgrade", TypedConfig: upgrade},
-		TreeType: &xdsmatcherv3.Matcher_MatcherTree_ExactMatchMap{ExactMatchMap: &xdsmatcherv3.Matcher_MatcherTree_MatchMap{
-			Map: map[string]*xdsmatcherv3.Matcher_OnMatch{"websocket": unlimited, "WebSocket": unlimited},
-		}},
-	}}
-	return config
+	upgrade := &matcherv3.HttpRequestHeaderMatchInput{HeaderName: "upgrade"}
+	websockets := map[string]*xdsmatch.Choice{"websocket": unlimited, "WebSocket": unlimited}
+	return &matchingv3.ExtensionWithMatcherPerRoute{XdsMatcher: xdsmatch.ByValue("upgrade", upgrade, websockets, limited)}
 }
 
 func cache(on bool) *matchingv3.ExtensionWithMatcherPerRoute {
@@ -123,7 +116,7 @@ func cache(on bool) *matchingv3.ExtensionWithMatcherPerRoute {
 	}
 	return inSlot(cacheFilter, &cachev3.CacheConfig{
 		TypedConfig:        translate.Pack(&simplecachev3.SimpleHttpCacheConfig{}),
-		AllowedVaryHeaders: []*matcherv3.StringMatcher{exactly("accept-encoding"), exactly("accept"), exactly("accept-language")},
+		AllowedVaryHeaders: lists.Map([]string{"accept-encoding", "accept", "accept-language"}, translate.Exactly),
 	})
 }
 
@@ -136,7 +129,7 @@ func compressors() []*hcmv3.HttpFilter {
 		}
 		common.ProtoReflect().SetUnknown(contentTypeMatcher(compressedTypes))
 		return translate.HTTPFilter(name, &compressorv3.Compressor{
-			CompressorLibrary: extension(name, library),
+			CompressorLibrary: translate.Extension(name, library),
 			ChooseFirst:       name == brotliFilter, // browsers list gzip first, without a preference
 			ResponseDirectionConfig: &compressorv3.Compressor_ResponseDirectionConfig{
 				CommonConfig:         common,
@@ -152,12 +145,8 @@ func compressors() []*hcmv3.HttpFilter {
 // contentTypeMatcher encodes the field content_type_matcher, which Envoy 1.40 has and its Go package does not.
 func contentTypeMatcher(pattern string) []byte {
 	const field = 4
-	matcher := translate.Pack(matchingRegex(pattern)).GetValue()
+	matcher := translate.Pack(translate.MatchingRegex(pattern)).GetValue()
 	return protowire.AppendBytes(protowire.AppendTag(nil, field, protowire.BytesType), matcher)
-}
-
-func matchingRegex(pattern string) *matcherv3.StringMatcher {
-	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex(pattern)}}
 }
 
 func compression(on bool) *compressorv3.CompressorPerRoute {

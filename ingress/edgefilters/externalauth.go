@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // This file has the filters that ask an authorization server. They never make Envoy select the route again, because the
@@ -76,7 +77,7 @@ func externalAuth(p *edgepolicy.Resolved, cluster string, route *routev3.Route) 
 func beforeJWT(check []proto.Message, route *routev3.Route) (first, later []proto.Message) {
 	route.RequestHeadersToRemove = append(slices.Clip(route.RequestHeadersToRemove), askedHeader)
 	first = append([]proto.Message{changeRequest(SetHeader(askedHeader, "yes"))}, check...)
-	unasked := deny(loginSlot, not(headerHas(askedHeader, equalTo("yes"))))
+	unasked := deny(loginSlot, xdsmatch.Not(headerHas(askedHeader, xdsmatch.Exact("yes"))))
 	return first, []proto.Message{&rbacfilterv3.RBAC{Matcher: allowUnless(unasked)}}
 }
 
@@ -87,8 +88,8 @@ func failDenialWithSuccess() *hcmv3.ResponseMapper {
 	return &hcmv3.ResponseMapper{
 		Filter:       answersWith("response.code_details == 'ext_authz_denied' && response.code < 300"),
 		StatusCode:   wrapperspb.UInt32(http.StatusServiceUnavailable),
-		Body:         inline("federator: the authorization server has neither allowed nor denied the request; only status 200 allows it\n"),
-		HeadersToAdd: []*corev3.HeaderValueOption{SetHeader(ir.CauseHeader, string(signals.ProtocolError)).GetAppend()},
+		Body:         translate.InlineText("federator: the authorization server has neither allowed nor denied the request; only status 200 allows it\n"),
+		HeadersToAdd: []*corev3.HeaderValueOption{envoy.SetHeader(ir.CauseHeader, string(signals.ProtocolError))},
 	}
 }
 

@@ -180,11 +180,3 @@ func usedBy(g *ingress.Gateway) used {
 	u.keys = slices.SortedFunc(maps.Keys(keys), func(a, b *edgepolicy.Resolved) int { return strings.Compare(a.ID(), b.ID()) })
 	return u
 }
-
-func extension(name string, config proto.Message) *corev3.TypedExtensionConfig {
-	return &corev3.TypedExtensionConfig{Name: name, TypedConfig: translate.Pack(config)}
-}
-
-func inline(text string) *corev3.DataSource {
-	return &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: text}}
-}

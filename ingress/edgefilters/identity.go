@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/xds/translate"
 )
 
 // Envoy's own filter for API keys needs the keys in its configuration, and knows no tiers. The script compares digests,
@@ -54,7 +55,7 @@ func identityScript(policies []*edgepolicy.Resolved) *luav3.Lua {
 	}
 	script.WriteString("]]\n" + sha256Script + tokensScript + claimsScript + identifyScript + floodScript)
 	return &luav3.Lua{
-		SourceCodes: map[string]*corev3.DataSource{scriptName: inline(script.String()), floodScriptName: inline(floodScript)},
+		SourceCodes: map[string]*corev3.DataSource{scriptName: translate.InlineText(script.String()), floodScriptName: translate.InlineText(floodScript)},
 		// Otherwise Envoy would choose the route again after a header has changed, and skip the policies of the new one.
 		ClearRouteCache: wrapperspb.Bool(false),
 	}

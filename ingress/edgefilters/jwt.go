@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/xds/translate"
 )
 
 // jwtMetadata has the payload of each valid token, under the ID of the policy that accepted it.
@@ -105,7 +106,7 @@ func jwtProvider(policy *edgepolicy.Resolved, index int) *jwtv3.JwtProvider {
 		out.HeaderInMetadata = providerName(policy, index) // which tells the script whose places Envoy has checked
 	}
 	if p.JWKS.URL == "" {
-		out.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: inline(policy.KeySets[index])}
+		out.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: translate.InlineText(policy.KeySets[index])}
 	} else {
 		out.JwksSourceSpecifier = fromKeyStore("read", p.JWKS)
 	}

@@ -18,7 +18,6 @@ import (
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	codecv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/upstream_codec/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
-	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -106,15 +105,12 @@ func Clusters(g *ingress.Gateway, systemRoots string, status netip.AddrPort) []*
 func keyStore(status netip.AddrPort) *clusterv3.Cluster {
 	constants := fmt.Sprintf("local own_address = %q\nlocal replicas_cluster = %q\nlocal report_method = %q\nlocal fetch_timeout_ms = %d\n",
 		status.Addr(), ir.ReplicasCluster, keysetspb.Fetches_Report_FullMethodName, jwksTimeout.Milliseconds())
-	http2 := &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: &corev3.Http2ProtocolOptions{}}
 	c := translate.StaticCluster(keyStoreCluster, status.String())
 	c.CircuitBreakers = translate.NoBreakers() // the requests that wait for one tenant's server must not block the others
 	c.TypedExtensionProtocolOptions = envoy.HTTPProtocolOptions(&httpv3.HttpProtocolOptions{
-		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{
-			ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{ProtocolConfig: http2},
-		},
+		UpstreamProtocolOptions: envoy.OnlyHTTP2(&corev3.Http2ProtocolOptions{}),
 		HttpFilters: []*hcmv3.HttpFilter{
-			translate.HTTPFilter("key_store", &luav3.Lua{DefaultSourceCode: inline(constants + keyStoreScript)}),
+			translate.HTTPFilter("key_store", &luav3.Lua{DefaultSourceCode: translate.InlineText(constants + keyStoreScript)}),
 			translate.HTTPFilter("codec", &codecv3.UpstreamCodec{}),
 		},
 	})
@@ -139,25 +135,11 @@ func jwksClusterName(j edgepolicy.JWKS) string {
 // jwksCluster verifies the server's name, and presents no certificate of the gateway; see [edgepolicy.JWKS.Server].
 func jwksCluster(name string, j edgepolicy.JWKS, systemRoots string) *clusterv3.Cluster {
 	host, address := jwksAddress(j)
-	validation := &tlsv3.CertificateValidationContext{
-		TrustedCa: &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: systemRoots}},
-		MatchTypedSubjectAltNames: []*tlsv3.SubjectAltNameMatcher{
-			{SanType: tlsv3.SubjectAltNameMatcher_DNS, Matcher: exactly(host)},
-		},
-	}
-	if authorities, _ := j.Authorities(); authorities != "" {
-		validation.TrustedCa = inline(authorities)
-	}
+	authorities, _ := j.Authorities()
 	c := translate.StaticCluster(name, address)
 	// Envoy then tries all addresses of the host, of both families.
 	c.ClusterDiscoveryType = &clusterv3.Cluster_Type{Type: clusterv3.Cluster_LOGICAL_DNS}
 	c.WaitForWarmOnInit = wrapperspb.Bool(false)
-	c.TransportSocket = translate.OverTLS(&tlsv3.UpstreamTlsContext{
-		Sni: host,
-		CommonTlsContext: &tlsv3.CommonTlsContext{
-			TlsParams:             &tlsv3.TlsParameters{TlsMaximumProtocolVersion: tlsv3.TlsParameters_TLSv1_3},
-			ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation},
-		},
-	})
+	c.TransportSocket = translate.OverTLS(envoy.PublicTLS(host, translate.Exactly(host), authorities, systemRoots))
 	return c
 }

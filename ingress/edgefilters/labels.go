@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // While a gateway switches from one version of its routes and credentials to another, its filters have both. The names
@@ -78,8 +79,8 @@ func addRequirements(to, from *jwtv3.JwtAuthentication, label string) {
 
 // addLists leaves the requests whose [listsHeader] ends with the label to another result of [longLists].
 func addLists(to, from *rbacfilterv3.RBAC, label string) {
-	var rename func(*predicate)
-	rename = func(p *predicate) {
+	var rename func(*xdsmatch.Predicate)
+	rename = func(p *xdsmatch.Predicate) {
 		if names, ok := p.GetSinglePredicate().GetValueMatch().GetMatchPattern().(*xdsmatcherv3.StringMatcher_Exact); ok {
 			names.Exact = labeled(names.Exact, label)
 		}
@@ -95,8 +96,8 @@ func addLists(to, from *rbacfilterv3.RBAC, label string) {
 	}
 	list := to.GetMatcher().GetMatcherList()
 	list.Matchers = slices.Insert(list.GetMatchers(), 0, &verdict{
-		Predicate: headerHas(listsHeader, containing(labeled(",", label))),
-		OnMatch:   &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Matcher{Matcher: from.GetMatcher()}},
+		Predicate: headerHas(listsHeader, xdsmatch.Contains(labeled(",", label))),
+		OnMatch:   xdsmatch.Nested(from.GetMatcher()),
 	})
 }
 

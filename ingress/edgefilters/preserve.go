@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgepolicy"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // This file has the section preserve. The listener lets more spellings in, and the route tables keep them from getting
@@ -36,14 +37,14 @@ func preserve(p edgepolicy.Preserve, m *hcmv3.HttpConnectionManager) {
 	}
 	var filters []*hcmv3.HttpFilter
 	if p.Slashes() {
-		unusual := matchingWhole(`[^?]*(?://|` + ingress.EscapedSlash + `)\C*`)
+		unusual := xdsmatch.Regex(`[^?]*(?://|` + ingress.EscapedSlash + `)\C*`)
 		refusal := allowUnless(deny(slashesFilter, headerHas(ingress.TargetHeader, unusual)))
 		filters = append(filters, translate.HTTPFilter(slashesFilter, &rbacfilterv3.RBAC{Matcher: refusal}))
 	}
 	if p.HeadersWithUnderscores {
 		m.CommonHttpProtocolOptions.HeadersWithUnderscoresAction = corev3.HttpProtocolOptions_ALLOW
 		filters = append(filters, translate.HTTPFilter(underscoresFilter, &matchingv3.ExtensionWithMatcher{
-			ExtensionConfig: extension(underscoresFilter, &compositev3.Composite{}),
+			ExtensionConfig: translate.Extension(underscoresFilter, &compositev3.Composite{}),
 			XdsMatcher:      inSlot(underscoresFilter, changeRequest(removalByRegex(`.*_.*`))).GetXdsMatcher(),
 		}))
 	}
@@ -123,6 +124,6 @@ const maxAliasHyphens = 8
 
 func removalByRegex(pattern string) *mutationv3.HeaderMutation {
 	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_RemoveOnMatch_{
-		RemoveOnMatch: &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: matchingRegex(pattern)},
+		RemoveOnMatch: &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: translate.MatchingRegex(pattern)},
 	}}
 }

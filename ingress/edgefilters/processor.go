@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/ingress/edgepolicy"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // maxProcessorAnswer limits one message of a processor, because all tenants share the gateway's memory.
@@ -53,12 +54,12 @@ func externalProcessor(e *edgepolicy.Effective, cluster string) (filters []proto
 // refuseStreams refuses the requests whose body may never end. If they skipped the processor, any client could pose as one.
 func refuseStreams(p *edgepolicy.ExternalProcessor) *rbacfilterv3.RBAC {
 	grpc := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: "application/grpc"}, IgnoreCase: true}
-	streams := []*predicate{headerHas("upgrade", matchingWhole(`\C+`)), headerHas("content-type", grpc)}
+	streams := []*xdsmatch.Predicate{headerHas("upgrade", xdsmatch.Regex(`\C+`)), headerHas("content-type", grpc)}
 	if p.Response == edgepolicy.SendBody {
 		events := &xdsmatcherv3.StringMatcher_Contains{Contains: "text/event-stream"}
 		streams = append(streams, headerHas("accept", &xdsmatcherv3.StringMatcher{MatchPattern: events, IgnoreCase: true}))
 	}
-	return &rbacfilterv3.RBAC{Matcher: allowUnless(deny("processed-stream", either(streams...)))}
+	return &rbacfilterv3.RBAC{Matcher: allowUnless(deny("processed-stream", xdsmatch.Either(streams...)))}
 }
 
 func callProcessor(e *edgepolicy.Effective, cluster string) *procv3.ExternalProcessor {

@@ -25,7 +25,7 @@ func TrustedPeers(g *ingress.Gateway) []*corev3.CidrRange { return cidrRanges(g.
 // skipTrustedProxies makes the last entry of X-Forwarded-For that is not in a trusted network the client, and removes all others.
 func skipTrustedProxies(g *ingress.Gateway, m *hcmv3.HttpConnectionManager) {
 	m.UseRemoteAddress = wrapperspb.Bool(false)
-	m.OriginalIpDetectionExtensions = []*corev3.TypedExtensionConfig{extension("proxies", &xffv3.XffConfig{
+	m.OriginalIpDetectionExtensions = []*corev3.TypedExtensionConfig{translate.Extension("proxies", &xffv3.XffConfig{
 		XffTrustedCidrs: &xffv3.XffTrustedCidrs{Cidrs: TrustedPeers(g)},
 	})}
 	nameClient := changeRequest(SetHeader("x-forwarded-for", clientAddress), SetHeader(externalAddressHeader, clientAddress))

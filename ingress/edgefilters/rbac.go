@@ -6,6 +6,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/xds/translate"
 )
 
 // allowOnly returns the rules that require all conditions, or nil if there is none.
@@ -67,7 +68,7 @@ func hasClaim(token *edgepolicy.Resolved, claim edgepolicy.Claim, values ...stri
 func oneOf(values []string) *matcherv3.ValueMatcher {
 	var choices []*matcherv3.ValueMatcher
 	for _, value := range values {
-		choices = append(choices, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactly(value)}})
+		choices = append(choices, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: translate.Exactly(value)}})
 		if value == "true" || value == "false" {
 			choices = append(choices, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: value == "true"}})
 		}
@@ -76,8 +77,4 @@ func oneOf(values []string) *matcherv3.ValueMatcher {
 		return choices[0]
 	}
 	return &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_OrMatch{OrMatch: &matcherv3.OrMatcher{ValueMatchers: choices}}}
-}
-
-func exactly(text string) *matcherv3.StringMatcher {
-	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: text}}
 }

@@ -3,13 +3,13 @@ package edgefilters
 import (
 	"slices"
 
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	rbacfilterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 func upgradeFilter(protocol string) string { return "edge_upgrade_" + protocol }
@@ -23,7 +23,7 @@ func Upgrades(g *ingress.Gateway, m *hcmv3.HttpConnectionManager) {
 	first := slices.IndexFunc(filters, func(f *hcmv3.HttpFilter) bool { return f.GetName() == headersFilter })
 	for _, upgrade := range envoy.AddUpgrades(m, g.Edge.Upgrades) {
 		name := upgradeFilter(upgrade.GetUpgradeType())
-		refusal := &rbacfilterv3.RBAC{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: deny(name, nil).GetOnMatch()}}
+		refusal := &rbacfilterv3.RBAC{Matcher: xdsmatch.Always(deny(name, nil).GetOnMatch())}
 		upgrade.Filters = slices.Insert(slices.Clone(filters), first, translate.HTTPFilter(name, refusal))
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	aggregatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/aggregate/v3"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
@@ -136,11 +135,8 @@ func encodeCluster(c *clusterv3.Cluster) *translate.Resource {
 
 func readyCluster() *translate.Resource {
 	return translate.Encode(ir.ReadyCluster, &clusterv3.Cluster{
-		Name:     ir.ReadyCluster,
-		LbPolicy: clusterv3.Cluster_CLUSTER_PROVIDED,
-		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{ClusterType: &clusterv3.Cluster_CustomClusterType{
-			Name:        "envoy.clusters.aggregate",
-			TypedConfig: translate.Pack(&aggregatev3.ClusterConfig{Clusters: []string{ir.StatusCluster}}),
-		}},
+		Name:                 ir.ReadyCluster,
+		LbPolicy:             clusterv3.Cluster_CLUSTER_PROVIDED,
+		ClusterDiscoveryType: translate.AggregateOf(ir.StatusCluster),
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	codecv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/upstream_codec/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
@@ -42,7 +41,7 @@ func (b *build) withUsableCache(rule *ingress.Rule) *ingress.Rule {
 }
 
 func addCachedScript(c *clusterv3.Cluster) {
-	script := &luav3.Lua{DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: cachedScript}}}
+	script := &luav3.Lua{DefaultSourceCode: translate.InlineText(cachedScript)}
 	for _, packed := range c.GetTypedExtensionProtocolOptions() {
 		var options httpv3.HttpProtocolOptions
 		if packed.UnmarshalTo(&options) == nil {

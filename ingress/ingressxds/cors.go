@@ -26,14 +26,10 @@ const corsFilter, varyFilter = "cors", "cors_vary"
 
 // corsFilters are disabled by default. The first one also sees the answers of the second.
 func corsFilters() []*hcmv3.HttpFilter {
-	filters := []*hcmv3.HttpFilter{
-		translate.HTTPFilter(varyFilter, &headermutationv3.HeaderMutation{}),
-		translate.HTTPFilter(corsFilter, &corsv3.Cors{}),
+	return []*hcmv3.HttpFilter{
+		translate.DisabledFilter(varyFilter, &headermutationv3.HeaderMutation{}),
+		translate.DisabledFilter(corsFilter, &corsv3.Cors{}),
 	}
-	for _, filter := range filters {
-		filter.Disabled = true
-	}
-	return filters
 }
 
 // withCORS adds a rule's CORS filter to its routes, and a route for the preflight requests that these do not match.
@@ -108,8 +104,8 @@ func originMatcher(origin string) *matcherv3.StringMatcher {
 		origin = strings.TrimSuffix(origin, ":80")
 	}
 	if origin == "*" || !strings.Contains(origin, "*") { // Envoy takes an exact "*" for any origin
-		return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: origin}}
+		return translate.Exactly(origin)
 	}
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(origin), `\*`, `[-a-z0-9_.]+`)
-	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex(pattern)}}
+	return translate.MatchingRegex(pattern)
 }

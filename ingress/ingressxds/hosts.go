@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress"
@@ -201,7 +200,7 @@ func entryOf(m *traffic.Match, p *part) entry {
 // misdirected answers the requests that come on a connection of another listener. Browsers reuse a connection for
 // every host name in its certificate, and open a new one after status 421.
 func misdirected(listener string) *routev3.Route {
-	other := translate.HasHeader(listenerHeader, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: listener}})
+	other := translate.HasHeader(listenerHeader, translate.Exactly(listener))
 	other.InvertMatch = true
 	match := translate.AnyPath()
 	match.Headers = []*routev3.HeaderMatcher{other}

@@ -11,7 +11,6 @@ import (
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
-	inspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	earlyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -70,8 +69,7 @@ func (b *build) addPort(port *ingress.Port) {
 	case ingress.TCP:
 		l.FilterChains = b.streamChains(port, first, nil)
 	default:
-		inspector := &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&inspectorv3.TlsInspector{})}
-		l.ListenerFilters = []*listenerv3.ListenerFilter{{Name: "tls_inspector", ConfigType: inspector}}
+		l.ListenerFilters = []*listenerv3.ListenerFilter{envoy.TLSInspector()}
 		for _, one := range port.Listeners {
 			l.FilterChains = append(l.FilterChains, b.tlsChains(port, one, manager)...)
 		}
@@ -124,9 +122,7 @@ func (b *build) emptyListener(port *ingress.Port) *listenerv3.Listener {
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(bufferBytes)
 	envoy.LimitAccepts(l)
 	// The workers share one socket, and the first would otherwise accept most connections.
-	l.ConnectionBalanceConfig = &listenerv3.Listener_ConnectionBalanceConfig{
-		BalanceType: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance_{ExactBalance: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance{}},
-	}
+	l.ConnectionBalanceConfig = envoy.ExactBalance()
 	return l
 }
 
@@ -220,5 +216,5 @@ func httpFilterChain() []*hcmv3.HttpFilter {
 // setEarly sets a header before Envoy selects the route.
 func setEarly(name, value string) []*corev3.TypedExtensionConfig {
 	mutations := []*mutationv3.HeaderMutation{edgefilters.SetHeader(name, value)}
-	return []*corev3.TypedExtensionConfig{{Name: "headers", TypedConfig: translate.Pack(&earlyv3.HeaderMutation{Mutations: mutations})}}
+	return []*corev3.TypedExtensionConfig{translate.Extension("headers", &earlyv3.HeaderMutation{Mutations: mutations})}
 }

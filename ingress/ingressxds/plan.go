@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"time"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgefilters"
 	"github.com/federator/federator/xds/ir"
@@ -115,7 +113,7 @@ func (b *build) addGateway() {
 		}
 	}
 	for name, config := range edgefilters.Extensions(b.gateway) {
-		r := translate.Encode(name, &corev3.TypedExtensionConfig{Name: name, TypedConfig: translate.Pack(config)})
+		r := translate.Encode(name, translate.Extension(name, config))
 		b.add(item{translate.ECDS, r})
 	}
 	for _, c := range edgefilters.Clusters(b.gateway, b.systemRoots(), netip.AddrPortFrom(b.node.Address, b.node.StatusPort)) {

@@ -23,9 +23,7 @@ func contains(header, text string) *routev3.HeaderMatcher {
 }
 
 func matchesRegex(header, pattern string) *routev3.HeaderMatcher {
-	return translate.HasHeader(header, &matcherv3.StringMatcher{
-		MatchPattern: &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex(pattern)},
-	})
+	return translate.HasHeader(header, translate.MatchingRegex(pattern))
 }
 
 const optionalPort = `(?::[0-9]*)?`

@@ -9,7 +9,6 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -47,10 +46,6 @@ func overSDS(name string) *tlsv3.SdsSecretConfig {
 	return &tlsv3.SdsSecretConfig{Name: name, SdsConfig: translate.OverADS()}
 }
 
-func inFile(parts ...string) *corev3.DataSource {
-	return &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: path.Join(parts...)}}
-}
-
 func inline(data []byte) *corev3.DataSource {
 	return &corev3.DataSource{Specifier: &corev3.DataSource_InlineBytes{InlineBytes: data}}
 }
@@ -65,7 +60,9 @@ func (b *build) addKeyPair(c ingress.Certificate) string {
 	pair := &tlsv3.TlsCertificate{}
 	if c.InFiles {
 		dir := b.filesOf(c.Secret)
-		pair.CertificateChain, pair.PrivateKey, pair.WatchedDirectory = inFile(dir.GetPath(), "tls.crt"), inFile(dir.GetPath(), "tls.key"), dir
+		pair.CertificateChain = translate.InFile(path.Join(dir.GetPath(), "tls.crt"))
+		pair.PrivateKey = translate.InFile(path.Join(dir.GetPath(), "tls.key"))
+		pair.WatchedDirectory = dir
 	} else {
 		b.memo.Follow(ir.KeyPairTopic(c.Secret))
 		found := b.translator.directory.KeyPair(c.Secret)
@@ -86,9 +83,9 @@ func (b *build) addAuthorities(owner, pem string, in traffic.Name) string {
 		trusted.TrustedCa = inline([]byte(pem))
 	case in != traffic.Name{}:
 		dir := b.filesOf(in)
-		owner, trusted.TrustedCa, trusted.WatchedDirectory = in.String(), inFile(dir.GetPath(), "ca.crt"), dir
+		owner, trusted.TrustedCa, trusted.WatchedDirectory = in.String(), translate.InFile(path.Join(dir.GetPath(), "ca.crt")), dir
 	default:
-		owner, trusted.TrustedCa = "system", inFile(b.systemRoots())
+		owner, trusted.TrustedCa = "system", translate.InFile(path.Clean(b.systemRoots()))
 	}
 	return b.addSecret(&tlsv3.Secret{Name: "authorities/" + owner, Type: &tlsv3.Secret_ValidationContext{ValidationContext: trusted}})
 }
@@ -161,7 +158,7 @@ func (t *upstreamTLS) apply(c *clusterv3.Cluster) {
 	names := &tlsv3.CertificateValidationContext{}
 	accept := func(kind tlsv3.SubjectAltNameMatcher_SanType, values ...string) {
 		for _, value := range values {
-			exact := &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: value}}
+			exact := translate.Exactly(value)
 			names.MatchTypedSubjectAltNames = append(names.MatchTypedSubjectAltNames, &tlsv3.SubjectAltNameMatcher{SanType: kind, Matcher: exact})
 		}
 	}
@@ -191,7 +188,7 @@ func WithoutSecrets(r *translate.Resource) *anypb.Any {
 	_ = r.Body.UnmarshalTo(&secret) // it was encoded from one
 	if pair := secret.GetTlsCertificate(); pair != nil && pair.GetPrivateKey().GetFilename() == "" {
 		// The chain is hidden too, because some tools put the key into both.
-		pair.PrivateKey = &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: hidden}}
+		pair.PrivateKey = translate.InlineText(hidden)
 		pair.CertificateChain = pair.GetPrivateKey()
 	}
 	return translate.Pack(&secret)

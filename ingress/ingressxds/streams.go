@@ -73,7 +73,7 @@ func (b *build) addStream(name, statPrefix string, s *ingress.Stream, protocol s
 	}
 	b.observer.LogGatewayConnections(proxy, b.gateway.Name, b.gateway.AccessLog)
 	b.observer.CountConnections(proxy, envoy.ClusterAsTarget, passesTLS)
-	r := translate.Encode(name, &corev3.TypedExtensionConfig{Name: name, TypedConfig: translate.Pack(proxy)})
+	r := translate.Encode(name, translate.Extension(name, proxy))
 	r.Clusters = sortedSet(p.clusters)
 	r.Incomplete = p.incomplete
 	b.add(item{translate.ECDS, r})

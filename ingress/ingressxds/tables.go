@@ -86,9 +86,8 @@ func scopeOf(table string) item {
 // tableFilters come first. Each of the two steps has a filter that sets the header, and one that selects the route again.
 func tableFilters() (filters []*hcmv3.HttpFilter) {
 	for _, step := range []string{byHost, byPath} {
-		set := translate.HTTPFilter(step, &headermutationv3.HeaderMutation{})
-		reselect := translate.HTTPFilter(step+again, &filterstatev3.Config{ClearRouteCache: true})
-		set.Disabled, reselect.Disabled = true, true
+		set := translate.DisabledFilter(step, &headermutationv3.HeaderMutation{})
+		reselect := translate.DisabledFilter(step+again, &filterstatev3.Config{ClearRouteCache: true})
 		filters = append(filters, set, reselect)
 	}
 	return filters

@@ -66,11 +66,7 @@ func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Reso
 
 // refusalLog has a line for each tunnel that was not opened.
 func refusalLog() *accesslogv3.AccessLog {
-	least := &corev3.RuntimeUInt32{DefaultValue: http.StatusBadRequest}
-	failed := &accesslogv3.ComparisonFilter{Op: accesslogv3.ComparisonFilter_GE, Value: least}
-	filter := &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_StatusCodeFilter{
-		StatusCodeFilter: &accesslogv3.StatusCodeFilter{Comparison: failed},
-	}}
+	filter := envoy.StatusIs(accesslogv3.ComparisonFilter_GE, http.StatusBadRequest)
 	return envoy.DecisionLog("egress", "egress tunnel refused", filter, map[string]string{
 		"caller":      "%DOWNSTREAM_PEER_URI_SAN%",
 		"gateway":     "%REQ(" + gatewayHeader + "):64%",
@@ -99,8 +95,7 @@ func (b routesBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resourc
 		routes = append(routes, withRules(draining, nil), withRules(envoy.DirectResponse(ready(), http.StatusOK, "ready"), nil))
 		allowed := rules(v, g, all)
 		addTunnels := func(cluster string, headers ...*routev3.HeaderMatcher) {
-			match := envoy.AnyTunnel()
-			match.Headers = headers
+			match := envoy.AnyTunnel(headers...)
 			routes = append(routes, withRules(eastwestxds.TerminatingTunnels(match, translate.ToCluster(cluster)), allowed))
 			clusters = append(clusters, cluster)
 		}
@@ -213,7 +208,7 @@ func toHosts(hosts []string, port uint16) (each []*rbacv3.Principal) {
 		if domain, isWildcard := strings.CutPrefix(host, "*"); isWildcard {
 			each = append(each, authorityEndsWith(authority[1:]), authorityEndsWith(fmt.Sprint(domain, ".:", port)))
 		} else {
-			each = append(each, authorityIs(&matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: authority}}))
+			each = append(each, authorityIs(translate.Exactly(authority)))
 		}
 	}
 	return each

@@ -169,12 +169,9 @@ func (b clustersBuilder) cluster(g *gateway.Gateway, own []netip.Prefix) *cluste
 	}
 	config := &dfpclusterv3.ClusterConfig{ClusterImplementationSpecifier: &dfpclusterv3.ClusterConfig_DnsCacheConfig{DnsCacheConfig: cache}}
 	c := &clusterv3.Cluster{
-		Name:        clusterName(g),
-		AltStatName: "servers",
-		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{ClusterType: &clusterv3.Cluster_CustomClusterType{
-			Name:        "envoy.clusters.dynamic_forward_proxy",
-			TypedConfig: translate.Pack(config),
-		}},
+		Name:                          clusterName(g),
+		AltStatName:                   "servers",
+		ClusterDiscoveryType:          translate.ClusterType("envoy.clusters.dynamic_forward_proxy", config),
 		LbPolicy:                      clusterv3.Cluster_CLUSTER_PROVIDED,
 		ConnectTimeout:                durationpb.New(serverTimeout),
 		CircuitBreakers:               translate.NoBreakers(),

@@ -111,13 +111,7 @@ func (t Tunnels) Cluster(secrets, trustDomain string) *translate.Resource {
 	envoy.AddSocketOptions(envoy.WithSmallBuffer(c), envoy.LimitUnsent(bufferLimit))
 
 	c.IgnoreHealthOnHostRemoval = true
-	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{
-		LocalityConfigSpecifier: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig_{
-			LocalityWeightedLbConfig: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig{},
-		},
-		HealthyPanicThreshold: &typev3.Percent{Value: 1}, // Envoys that fail their checks are tried when no other is left
-		UpdateMergeWindow:     durationpb.New(0),
-	}
+	c.CommonLbConfig = envoy.WeightedLocalities()
 	c.HealthChecks = []*corev3.HealthCheck{{
 		HealthChecker: &corev3.HealthCheck_HttpHealthCheck_{HttpHealthCheck: &corev3.HealthCheck_HttpHealthCheck{
 			Host:                "gateway",

@@ -9,7 +9,6 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
-	aggregatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/aggregate/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/catalog"
@@ -241,13 +240,10 @@ const quickTurns = 8
 // aliasOf returns a cluster that has the endpoints of others, in their order of priority. Load reports name those.
 func aliasOf(name string, others ...string) *clusterv3.Cluster {
 	return &clusterv3.Cluster{
-		Name:            name,
-		LbPolicy:        clusterv3.Cluster_CLUSTER_PROVIDED,
-		CircuitBreakers: translate.NoBreakers(),
-		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{ClusterType: &clusterv3.Cluster_CustomClusterType{
-			Name:        "envoy.clusters.aggregate",
-			TypedConfig: translate.Pack(&aggregatev3.ClusterConfig{Clusters: others}),
-		}},
+		Name:                 name,
+		LbPolicy:             clusterv3.Cluster_CLUSTER_PROVIDED,
+		CircuitBreakers:      translate.NoBreakers(),
+		ClusterDiscoveryType: translate.AggregateOf(others...),
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	dnsclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/dns/v3"
 	dfpclusterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/dynamic_forward_proxy/v3"
 	dfpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/dynamic_forward_proxy/v3"
-	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -132,8 +131,7 @@ func (t target) cluster(name string) *clusterv3.Cluster {
 // connection if the host is a wildcard. Envoy tries all addresses of a name, and keeps them while lookups fail.
 func (x externals) resolving(c *clusterv3.Cluster, host string, port uint16) {
 	useType := func(name string, config proto.Message) {
-		custom := &clusterv3.Cluster_CustomClusterType{Name: name, TypedConfig: translate.Pack(config)}
-		c.ClusterDiscoveryType = &clusterv3.Cluster_ClusterType{ClusterType: custom}
+		c.ClusterDiscoveryType = translate.ClusterType(name, config)
 		c.CleanupInterval = nil
 	}
 	if external.IsWildcard(host) {
@@ -175,20 +173,8 @@ func (x externals) dnsCache() *dfpv3.DnsCacheConfig {
 
 // verifying returns TLS that requires a certificate for a host.
 func (x externals) verifying(host string, o *external.Origination) *corev3.TransportSocket {
-	validation := &tlsv3.CertificateValidationContext{
-		TrustedCa:                 &corev3.DataSource{Specifier: &corev3.DataSource_Filename{Filename: cmp.Or(x.systemRoots, defaultSystemRoots)}},
-		MatchTypedSubjectAltNames: []*tlsv3.SubjectAltNameMatcher{{SanType: tlsv3.SubjectAltNameMatcher_DNS, Matcher: translate.Matcher(host)}},
-	}
-	if authorities, _ := o.Authorities(); authorities != "" {
-		validation.TrustedCa = &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: authorities}}
-	}
-	return translate.OverTLS(&tlsv3.UpstreamTlsContext{
-		Sni: host,
-		CommonTlsContext: &tlsv3.CommonTlsContext{
-			TlsParams:             &tlsv3.TlsParameters{TlsMaximumProtocolVersion: tlsv3.TlsParameters_TLSv1_3},
-			ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation},
-
-			TlsCertificateSdsSecretConfigs: x.certificates.secrets(o),
-		},
-	})
+	authorities, _ := o.Authorities()
+	tls := envoy.PublicTLS(host, translate.Matcher(host), authorities, cmp.Or(x.systemRoots, defaultSystemRoots))
+	tls.CommonTlsContext.TlsCertificateSdsSecretConfigs = x.certificates.secrets(o)
+	return translate.OverTLS(tls)
 }

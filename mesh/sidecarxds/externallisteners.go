@@ -15,7 +15,6 @@ import (
 	logdatav3 "github.com/envoyproxy/go-control-plane/envoy/data/accesslog/v3"
 	statev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/set_filter_state/v3"
 	httpinspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/http_inspector/v3"
-	tlsinspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
 	networkrbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/rbac/v3"
 	snidfpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/sni_dynamic_forward_proxy/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
@@ -28,6 +27,7 @@ import (
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // silenceTimeout is how long a sidecar waits for the first bytes on a port of HTTP or TLS, before it assumes that the
@@ -36,11 +36,11 @@ const silenceTimeout = time.Second
 
 // outsideChains is [egressChains] with the external services. It keeps the chains of the former, so that a new
 // service closes no connection.
-func (x externals) outsideChains() (*choice, []*listenerv3.FilterChain) {
+func (x externals) outsideChains() (*xdsmatch.Choice, []*listenerv3.FilterChain) {
 	undeclared, chains := egressChains(x.egress, x.observer)
-	ports := map[uint16]*choice{}
+	ports := map[uint16]*xdsmatch.Choice{}
 	for _, port := range x.numbers() {
-		var selected *choice
+		var selected *xdsmatch.Choice
 		if len(x.targets(port, external.HTTP, external.TLS)) > 0 {
 			selected = x.chooseInspection(port)
 			for _, name := range []string{inspectionName(port, false), inspectionName(port, true)} {
@@ -66,19 +66,19 @@ func (x externals) outsideChains() (*choice, []*listenerv3.FilterChain) {
 	if len(ports) == 0 {
 		return undeclared, chains
 	}
-	return nested(byPort(ports, undeclared)), chains
+	return xdsmatch.Nested(byPort(ports, undeclared)), chains
 }
 
-func byAddressIfAny(entries []*xdsmatcherv3.IPMatcher_IPRangeMatcher, otherwise *choice) *choice {
+func byAddressIfAny(entries []*xdsmatcherv3.IPMatcher_IPRangeMatcher, otherwise *xdsmatch.Choice) *xdsmatch.Choice {
 	if len(entries) == 0 {
 		return otherwise
 	}
-	return nested(byAddress(entries, otherwise))
+	return xdsmatch.Nested(byAddress(entries, otherwise))
 }
 
 // chooseInspection waits without a limit where nothing else could be meant: at the known addresses of the hosts, and
 // where any other connection would be denied. It selects nothing outside the networks that the services declare.
-func (x externals) chooseInspection(port uint16) *choice {
+func (x externals) chooseInspection(port uint16) *xdsmatch.Choice {
 	hasty := envoy.UseChain(inspectionName(port, false))
 	patient := envoy.UseChain(inspectionName(port, true))
 	var known, allowed []netip.Prefix
@@ -87,7 +87,7 @@ func (x externals) chooseInspection(port uint16) *choice {
 		known = append(known, t.Addresses()...)
 		anywhere = anywhere || len(t.Within) == 0 || t.Via != ""
 	}
-	in := func(c *choice, networks []netip.Prefix, otherwise *choice) *choice {
+	in := func(c *xdsmatch.Choice, networks []netip.Prefix, otherwise *xdsmatch.Choice) *xdsmatch.Choice {
 		if len(networks) == 0 {
 			return otherwise
 		}
@@ -130,10 +130,6 @@ func forwardTo(name string) []*listenerv3.Filter {
 	return envoy.NetworkFilters(proxy)
 }
 
-func networkFilter(name string, config proto.Message) *listenerv3.Filter {
-	return &listenerv3.Filter{Name: name, ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: translate.Pack(config)}}
-}
-
 // serviceChains returns the chains of the connections to a host: a plain one, and one that logs for a dry run. Both
 // always exist, so that a dry run closes no connection. destination is the format string for that log.
 func (x externals) serviceChains(t target, host, destination string, first ...*listenerv3.Filter) []*listenerv3.FilterChain {
@@ -165,7 +161,7 @@ func (t target) chainName(host string) string {
 }
 
 // chain selects one of [externals.serviceChains].
-func (t target) chain(host string) *choice {
+func (t target) chain(host string) *xdsmatch.Choice {
 	name := t.chainName(host)
 	if t.dryRun {
 		name += " dry run"
@@ -215,10 +211,10 @@ func (x externals) dialingListener(t target) *translate.Resource {
 }
 
 // restoringListener returns an internal listener that knows the dialed address.
-func restoringListener(name string, selected *choice, chains []*listenerv3.FilterChain) *translate.Resource {
+func restoringListener(name string, selected *xdsmatch.Choice, chains []*listenerv3.FilterChain) *translate.Resource {
 	l := envoy.InternalListener(name, chains)
 	l.StatPrefix, l.ListenerFilters = "external", []*listenerv3.ListenerFilter{restoreDestination()}
-	l.FilterChainMatcher = &xdsmatcherv3.Matcher{OnNoMatch: selected}
+	l.FilterChainMatcher = xdsmatch.Always(selected)
 	return translate.Encode(name, l)
 }
 
@@ -246,8 +242,8 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 	l.StatPrefix = "external"
 	// A timeout skips the remaining filters, so only a connection whose program has spoken has a port in the matcher.
 	l.ListenerFilters = []*listenerv3.ListenerFilter{
-		listenerFilter("tls_inspector", &tlsinspectorv3.TlsInspector{}),
-		listenerFilter("http_inspector", &httpinspectorv3.HttpInspector{}),
+		envoy.TLSInspector(),
+		translate.ListenerFilter("http_inspector", &httpinspectorv3.HttpInspector{}),
 		restoreDestination(),
 	}
 	l.ListenerFiltersTimeout = durationpb.New(silenceTimeout)
@@ -266,8 +262,8 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 		l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{
 			Name: http, Filters: envoy.NetworkFilters(x.observer.ExternalHTTPManager(name)),
 		})
-		isHTTP := matches("alpn", &inputsv3.ApplicationProtocolInput{}, startsWith("'h"))
-		plaintext = firstOf([]*option{{Predicate: isHTTP, OnMatch: envoy.UseChain(http)}}, plaintext)
+		isHTTP := xdsmatch.Value("alpn", &inputsv3.ApplicationProtocolInput{}, xdsmatch.Prefix("'h"))
+		plaintext = firstOf([]*xdsmatch.Option{{Predicate: isHTTP, OnMatch: envoy.UseChain(http)}}, plaintext)
 		if len(x.encrypted(port)) > 0 { // what the inspector does not recognize may be an invalid request that needs TLS
 			plaintext = envoy.UseChain(http)
 			afterSilence = envoy.UseChain(silent)
@@ -275,9 +271,9 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 	}
 	names, chains, clusters := x.serverNames(port)
 	l.FilterChains = append(l.FilterChains, chains...)
-	isTLS := matches("transport", &inputsv3.TransportProtocolInput{}, exactly("tls"))
-	spoken := firstOf([]*option{{Predicate: isTLS, OnMatch: firstOf(names, undeclared)}}, plaintext)
-	l.FilterChainMatcher = byPort(map[uint16]*choice{port: spoken}, afterSilence)
+	isTLS := xdsmatch.Value("transport", &inputsv3.TransportProtocolInput{}, xdsmatch.Exact("tls"))
+	spoken := firstOf([]*xdsmatch.Option{{Predicate: isTLS, OnMatch: firstOf(names, undeclared)}}, plaintext)
+	l.FilterChainMatcher = byPort(map[uint16]*xdsmatch.Choice{port: spoken}, afterSilence)
 
 	r := translate.Encode(name, l)
 	r.Clusters = slices.Sorted(slices.Values(append(clusters, othersName)))
@@ -297,14 +293,14 @@ func requireGreeting() *listenerv3.Filter {
 			CallExpr: &exprv1.Expr_Call{Function: "_>_", Args: []*exprv1.Expr{received, zero}},
 		}},
 	}
-	return networkFilter("greeting", &networkrbacv3.RBAC{
+	return translate.NetworkFilter("greeting", &networkrbacv3.RBAC{
 		StatPrefix: "external_late_request",
 		Rules:      &rbacv3.RBAC{Policies: map[string]*rbacv3.Policy{"greeted": greeted}},
 	})
 }
 
 // serverNames returns what selects the hosts of a TLS port, the most specific first, and their chains and clusters.
-func (x externals) serverNames(port uint16) (names []*option, chains []*listenerv3.FilterChain, clusters []string) {
+func (x externals) serverNames(port uint16) (names []*xdsmatch.Option, chains []*listenerv3.FilterChain, clusters []string) {
 	type named struct {
 		target
 		host string
@@ -322,9 +318,9 @@ func (x externals) serverNames(port uint16) (names []*option, chains []*listener
 		var resolve []*listenerv3.Filter
 		if external.IsWildcard(h.host) && h.Via == "" {
 			config := &snidfpv3.FilterConfig{DnsCacheConfig: x.dnsCache(), PortSpecifier: &snidfpv3.FilterConfig_PortValue{PortValue: uint32(port)}}
-			resolve = append(resolve, networkFilter("resolve", config))
+			resolve = append(resolve, translate.NetworkFilter("resolve", config))
 		}
-		names = append(names, &option{Predicate: hasServerName(h.host), OnMatch: h.chain(h.host)})
+		names = append(names, &xdsmatch.Option{Predicate: hasServerName(h.host), OnMatch: h.chain(h.host)})
 		if h.Via != "" {
 			names = append(names, h.otherSpellings(h.host)...)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // A service with via has no cluster that connects to a server. Each of its clusters leads to an internal listener of the same
@@ -99,7 +100,7 @@ func (x externals) tunnelListeners(t target) (all []*translate.Resource) {
 	}
 	for _, host := range t.Hosts {
 		if external.IsWildcard(host) {
-			readName := listenerFilter("tls_inspector", &tlsinspectorv3.TlsInspector{})
+			readName := translate.ListenerFilter("tls_inspector", &tlsinspectorv3.TlsInspector{})
 			add(host, fmt.Sprint("%REQUESTED_SERVER_NAME%:", t.port.Target()), readName)
 		} else {
 			add(host, fmt.Sprint(host, ":", t.port.Target()))
@@ -109,17 +110,17 @@ func (x externals) tunnelListeners(t target) (all []*translate.Resource) {
 }
 
 // otherSpellings returns the choices for the server names that stand for a host with a gateway, and would leave directly.
-func (t target) otherSpellings(host string) []*option {
-	options := []*option{{Predicate: hasServerName(host + "."), OnMatch: t.chain(host)}}
+func (t target) otherSpellings(host string) []*xdsmatch.Option {
+	options := []*xdsmatch.Option{{Predicate: hasServerName(host + "."), OnMatch: t.chain(host)}}
 	if external.IsWildcard(host) { // a name with unusual characters
-		suffix := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Suffix{Suffix: host[1:]}}
-		options = append(options, &option{Predicate: matches("sni", &inputsv3.ServerNameInput{}, suffix), OnMatch: refuse()})
+		hasSuffix := xdsmatch.Value("sni", &inputsv3.ServerNameInput{}, xdsmatch.Suffix(host[1:]))
+		options = append(options, &xdsmatch.Option{Predicate: hasSuffix, OnMatch: refuse()})
 	}
 	return options
 }
 
 // unlessAtGatewayHost refuses a connection that has named no declared host, if its address is one of a host with a gateway.
-func (x externals) unlessAtGatewayHost(port uint16, otherwise *choice) *choice {
+func (x externals) unlessAtGatewayHost(port uint16, otherwise *xdsmatch.Choice) *xdsmatch.Choice {
 	addresses := singleAddresses(x.withGateway(port))
 	if len(addresses) == 0 {
 		return otherwise

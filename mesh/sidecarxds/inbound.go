@@ -11,7 +11,6 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	grpclogv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/access_loggers/grpc/v3"
 	statev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/set_filter_state/v3"
-	inspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -21,6 +20,7 @@ import (
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // The listener inbound decides whether a connection uses mTLS, and terminates that. If no policy has to look at the
@@ -47,8 +47,8 @@ func (p *inboundPort) label() string {
 }
 
 // byInboundPort makes a choice for each port. A connection that was made to the listener's own port would loop.
-func byInboundPort(l *listenerv3.Listener, own uint16, ports []inboundPort, choose func(*inboundPort) *choice) {
-	choices := map[uint16]*choice{}
+func byInboundPort(l *listenerv3.Listener, own uint16, ports []inboundPort, choose func(*inboundPort) *xdsmatch.Choice) {
+	choices := map[uint16]*xdsmatch.Choice{}
 	for i := range ports {
 		choices[ports[i].number] = choose(&ports[i])
 	}
@@ -67,11 +67,11 @@ func inboundListener(f families, own uint16, ports []inboundPort, secrets, trust
 		reporting(plaintextChain, callersName),
 	})
 	l.TrafficDirection, l.TcpKeepalive = corev3.TrafficDirection_INBOUND, envoy.TCPKeepalive()
-	l.ListenerFilters = []*listenerv3.ListenerFilter{restoreDestination(), listenerFilter("tls_inspector", &inspectorv3.TlsInspector{})}
+	l.ListenerFilters = []*listenerv3.ListenerFilter{restoreDestination(), envoy.TLSInspector()}
 	l.ListenerFiltersTimeout = durationpb.New(inspectionTimeout)
 	l.ContinueOnListenerFiltersTimeout = true
 	// The direct chain stays while it allows no more than the policy does, so that a dry run or telemetry closes nothing.
-	choose := func(policy envoy.ServedPolicy, direct *listenerv3.FilterChain, checked string) *choice {
+	choose := func(policy envoy.ServedPolicy, direct *listenerv3.FilterChain, checked string) *xdsmatch.Choice {
 		if policy.AllowsAll(trustDomain) {
 			l.FilterChains = append(l.FilterChains, direct)
 			if !policy.Records() {
@@ -80,13 +80,13 @@ func inboundListener(f families, own uint16, ports []inboundPort, secrets, trust
 		}
 		return envoy.UseChain(checked)
 	}
-	byInboundPort(l, own, ports, func(p *inboundPort) *choice {
+	byInboundPort(l, own, ports, func(p *inboundPort) *xdsmatch.Choice {
 		mtls := choose(p.mtls, terminating(p.label()+mtlsChain, programName, secrets, trustDomain), mtlsChain)
 		if p.strict {
 			return mtls
 		}
 		plaintext := choose(p.plaintext, reporting(p.label()+plaintextChain, programName), plaintextChain)
-		return nested(byALPN(sidecar.Protocol, mtls, plaintext))
+		return xdsmatch.Nested(byALPN(sidecar.Protocol, mtls, plaintext))
 	})
 	return l
 }
@@ -141,7 +141,7 @@ func callersListener(own uint16, ports []inboundPort) *listenerv3.Listener {
 	l := envoy.InternalListener(callersName, nil)
 	l.TrafficDirection = corev3.TrafficDirection_INBOUND
 	l.ListenerFilters = []*listenerv3.ListenerFilter{restoreDestination()}
-	byInboundPort(l, own, ports, func(p *inboundPort) *choice {
+	byInboundPort(l, own, ports, func(p *inboundPort) *xdsmatch.Choice {
 		port := servedPort(p.number)
 		chains, matcher := port.CallerChains(p.label(), p.mtls)
 		if !p.strict {
@@ -161,7 +161,7 @@ func callersListener(own uint16, ports []inboundPort) *listenerv3.Listener {
 			}
 		}
 		l.FilterChains = append(l.FilterChains, chains...)
-		return nested(matcher)
+		return xdsmatch.Nested(matcher)
 	})
 	return l
 }

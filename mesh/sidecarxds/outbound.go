@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 const (
@@ -70,16 +71,16 @@ func onDemandChain(observer envoy.Observer) *listenerv3.FilterChain {
 
 // egressChains returns the choice for the connections to the outside, and its filter chains. Each exception has its
 // own chain, which it keeps from a dry run on, so that other changes of the rules do not close its connections.
-func egressChains(egress sidecar.Egress, observer envoy.Observer) (*choice, []*listenerv3.FilterChain) {
+func egressChains(egress sidecar.Egress, observer envoy.Observer) (*xdsmatch.Choice, []*listenerv3.FilterChain) {
 	var rules *sidecar.EgressRules
 	var chains []*listenerv3.FilterChain
-	add := func(name string, proxy *tcpv3.TcpProxy) *choice {
+	add := func(name string, proxy *tcpv3.TcpProxy) *xdsmatch.Choice {
 		if !slices.ContainsFunc(chains, func(c *listenerv3.FilterChain) bool { return c.GetName() == name }) {
 			chains = append(chains, &listenerv3.FilterChain{Name: name, Filters: envoy.NetworkFilters(proxy)})
 		}
 		return envoy.UseChain(name)
 	}
-	var otherwise *choice
+	var otherwise *xdsmatch.Choice
 	switch {
 	case egress.Enforced != nil:
 		denied := deniedProxy(dialedAddress)
@@ -100,13 +101,13 @@ func egressChains(egress sidecar.Egress, observer envoy.Observer) (*choice, []*l
 			entries = append(entries, inNetworks(add(fmt.Sprint(outsideName, " ", e.Network), outsideProxy()), e.Network))
 			continue
 		}
-		ports := map[uint16]*choice{}
+		ports := map[uint16]*xdsmatch.Choice{}
 		for _, port := range e.Ports {
 			ports[port] = add(fmt.Sprint(outsideName, " ", e.Network, " port ", port), outsideProxy())
 		}
-		entries = append(entries, inNetworks(nested(byPort(ports, nil)), e.Network))
+		entries = append(entries, inNetworks(xdsmatch.Nested(byPort(ports, nil)), e.Network))
 	}
-	return nested(byAddress(entries, otherwise)), chains
+	return xdsmatch.Nested(byAddress(entries, otherwise)), chains
 }
 
 func outsideProxy() *tcpv3.TcpProxy {

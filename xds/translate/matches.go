@@ -114,14 +114,14 @@ func RouteRegex(pattern string) *matcherv3.RegexMatcher {
 }
 
 func headerMatch(h traffic.ValueMatch) *routev3.HeaderMatcher {
-	return &routev3.HeaderMatcher{Name: h.Name, HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: valueMatch(h)}}
+	return HasHeader(h.Name, valueMatch(h))
 }
 
 func valueMatch(v traffic.ValueMatch) *matcherv3.StringMatcher {
 	if v.Regex {
-		return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_SafeRegex{SafeRegex: RouteRegex(grouped(v.Value))}}
+		return MatchingRegex(grouped(v.Value))
 	}
-	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: v.Value}}
+	return Exactly(v.Value)
 }
 
 func HasHeader(name string, value *matcherv3.StringMatcher) *routev3.HeaderMatcher {
@@ -132,5 +132,5 @@ func Matcher(id string) *matcherv3.StringMatcher {
 	if prefix, open := strings.CutSuffix(id, "*"); open {
 		return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: prefix}}
 	}
-	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: id}}
+	return Exactly(id)
 }

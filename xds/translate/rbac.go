@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -82,8 +81,7 @@ func hasMethod(methods []string, ignoreCase bool) *rbacv3.Permission {
 	var alternatives []*rbacv3.Permission
 	for _, method := range methods {
 		value := &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: method}, IgnoreCase: ignoreCase}
-		header := &routev3.HeaderMatcher{Name: ":method", HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: value}}
-		alternatives = append(alternatives, &rbacv3.Permission{Rule: &rbacv3.Permission_Header{Header: header}})
+		alternatives = append(alternatives, &rbacv3.Permission{Rule: &rbacv3.Permission_Header{Header: HasHeader(":method", value)}})
 	}
 	return anyOf(alternatives...)
 }

@@ -176,10 +176,8 @@ func RoutesByName(name string) *hcmv3.HttpConnectionManager_Rds {
 
 // Chain is the one filter chain of a listener, with its one filter; tls may be nil.
 func Chain(filter proto.Message, tls *corev3.TransportSocket) []*listenerv3.FilterChain {
-	return []*listenerv3.FilterChain{{
-		Name: "federator", TransportSocket: tls,
-		Filters: []*listenerv3.Filter{{Name: "federator", ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: Pack(filter)}}},
-	}}
+	filters := []*listenerv3.Filter{NetworkFilter("federator", filter)}
+	return []*listenerv3.FilterChain{{Name: "federator", TransportSocket: tls, Filters: filters}}
 }
 
 func TLSMode(mtls bool) string {

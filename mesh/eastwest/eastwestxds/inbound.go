@@ -71,9 +71,7 @@ func tunnelListener(g Host, trustDomain string) *listenerv3.Listener {
 	l.DrainType = listenerv3.Listener_DEFAULT // so that a draining gateway sends GOAWAY
 	envoy.LimitAccepts(l)
 	// A few connections may carry most traffic, so chance must not put them on one worker.
-	l.ConnectionBalanceConfig = &listenerv3.Listener_ConnectionBalanceConfig{BalanceType: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance_{
-		ExactBalance: &listenerv3.Listener_ConnectionBalanceConfig_ExactBalance{},
-	}}
+	l.ConnectionBalanceConfig = envoy.ExactBalance()
 	return l
 }
 
@@ -84,24 +82,24 @@ func regexMatcher(pattern string) *matcherv3.StringMatcher {
 // tunnelRoutes lead to the cluster that has the name of the authority. So they do not change when
 // services come and go, except for those with sidecars.
 func tunnelRoutes(peers ir.GatewayPeers, withSidecars []string, trustDomain string) *routev3.RouteConfiguration {
-	degraded := envoy.DirectResponse(WhileDraining(getMatch(tunnel.ReadyPath)), http.StatusOK, "draining")
+	degraded := envoy.DirectResponse(WhileDraining(envoy.GetRequests(tunnel.ReadyPath)), http.StatusOK, "draining")
 	degraded.ResponseHeadersToAdd = []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: "x-envoy-degraded", Value: "true"}}}
-	routes := []*routev3.Route{degraded, envoy.DirectResponse(getMatch(tunnel.ReadyPath), http.StatusOK, "ready")}
+	routes := []*routev3.Route{degraded, envoy.DirectResponse(envoy.GetRequests(tunnel.ReadyPath), http.StatusOK, "ready")}
 	for _, region := range peers.Local {
-		probe := connectMatch(translate.HasHeader(":authority", translate.Matcher(tunnel.PathAuthority)), translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region)))
+		probe := envoy.AnyTunnel(translate.HasHeader(":authority", translate.Matcher(tunnel.PathAuthority)), translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region)))
 		routes = append(routes, &routev3.Route{Match: probe, Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: http.StatusOK}}})
 	}
 	early := &routev3.HeaderMatcher{Name: tunnel.AttemptHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_RangeMatch{RangeMatch: &typev3.Int64Range{Start: 1, End: refusedAttempts + 1}}}
-	routes = append(routes, envoy.DirectResponse(WhileDraining(connectMatch(early)), http.StatusServiceUnavailable, "this gateway is draining"))
+	routes = append(routes, envoy.DirectResponse(WhileDraining(envoy.AnyTunnel(early)), http.StatusServiceUnavailable, "this gateway is draining"))
 	hasSpoken := translate.HasHeader(tunnel.ReceivedHeader, regexMatcher(`[1-9][0-9]*`))
 	for _, authority := range withSidecars {
-		match := connectMatch(translate.HasHeader(":authority", translate.Matcher(authority)), hasSpoken)
+		match := envoy.AnyTunnel(translate.HasHeader(":authority", translate.Matcher(authority)), hasSpoken)
 		routes = append(routes, TerminatingTunnels(match, translate.ToCluster(authority+announcingSuffix)))
 	}
 	toExport := &routev3.RouteAction{ClusterSpecifier: &routev3.RouteAction_ClusterHeader{ClusterHeader: ":authority"}}
 	config := translate.ForAnyHost(TunnelName, append(routes,
-		TerminatingTunnels(connectMatch(translate.HasHeader(":authority", regexMatcher(exportPattern))), toExport),
-		envoy.DirectResponse(connectMatch(), http.StatusNotFound, "this gateway leads only to the exported services of its own network"))...)
+		TerminatingTunnels(envoy.AnyTunnel(translate.HasHeader(":authority", regexMatcher(exportPattern))), toExport),
+		envoy.DirectResponse(envoy.AnyTunnel(), http.StatusNotFound, "this gateway leads only to the exported services of its own network"))...)
 
 	var identities []string
 	for _, pool := range peers.Remote {

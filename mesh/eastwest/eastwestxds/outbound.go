@@ -94,14 +94,11 @@ func attemptsCluster(region, quick, patient string) *translate.Resource {
 		byAttempt.Clusters = append(byAttempt.Clusters, &compositev3.ClusterConfig_ClusterEntry{Name: name})
 	}
 	return translate.Encode(attemptsClusterName(region), &clusterv3.Cluster{
-		Name:            attemptsClusterName(region),
-		AltStatName:     relayStats,
-		LbPolicy:        clusterv3.Cluster_CLUSTER_PROVIDED,
-		CircuitBreakers: translate.NoBreakers(),
-		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{ClusterType: &clusterv3.Cluster_CustomClusterType{
-			Name:        "envoy.clusters.composite",
-			TypedConfig: translate.Pack(byAttempt),
-		}},
+		Name:                 attemptsClusterName(region),
+		AltStatName:          relayStats,
+		LbPolicy:             clusterv3.Cluster_CLUSTER_PROVIDED,
+		CircuitBreakers:      translate.NoBreakers(),
+		ClusterDiscoveryType: translate.ClusterType("envoy.clusters.composite", byAttempt),
 	})
 }
 
@@ -163,12 +160,7 @@ func ConnectionPerTunnel(http2 *corev3.Http2ProtocolOptions) *httpv3.HttpProtoco
 }
 
 func onlyHTTP2(common *corev3.HttpProtocolOptions, http2 *corev3.Http2ProtocolOptions) *httpv3.HttpProtocolOptions {
-	return &httpv3.HttpProtocolOptions{
-		CommonHttpProtocolOptions: common,
-		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{
-			ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: http2},
-		}},
-	}
+	return &httpv3.HttpProtocolOptions{CommonHttpProtocolOptions: common, UpstreamProtocolOptions: envoy.OnlyHTTP2(http2)}
 }
 
 // TunnelHTTP2 returns the settings for one end of a connection that carries tunnels.

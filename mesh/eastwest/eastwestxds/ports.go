@@ -46,11 +46,7 @@ func ConnectManager(name string, filters ...*hcmv3.HttpFilter) *hcmv3.HttpConnec
 func ConnectListener(at netip.AddrPort, tls *tlsv3.CommonTlsContext, manager *hcmv3.HttpConnectionManager) *listenerv3.Listener {
 	name := manager.GetStatPrefix()
 	tls.AlpnProtocols = []string{"h2", "http/1.1"}
-	l := envoy.SocketListener(name, at, translate.Chain(manager, translate.OverTLS(&tlsv3.DownstreamTlsContext{
-		CommonTlsContext: tls, RequireClientCertificate: wrapperspb.Bool(true), DisableStatefulSessionResumption: true,
-		SessionTicketKeysType: &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{DisableStatelessSessionResumption: true},
-	})))
-	l.FilterChains[0].TransportSocketConnectTimeout = durationpb.New(envoy.HandshakeTimeout)
+	l := envoy.SocketListener(name, at, envoy.MutualTLSChain(manager, tls))
 	l.StatPrefix = name
 	l.DrainType = listenerv3.Listener_MODIFY_ONLY
 	return l
@@ -70,22 +66,20 @@ func probeRoutes(peers ir.GatewayPeers) *routev3.RouteConfiguration {
 		action.RetryPolicy.RetryOn = "connect-failure,refused-stream,reset"
 		action.RetryPolicy.RetryPriority = nil
 		action.RetryPolicy.NumRetries = wrapperspb.UInt32(tunnelAttempts - 1)
-		routes = append(routes, &routev3.Route{Match: connectMatch(translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region))), Action: &routev3.Route_Route{Route: action}})
+		routes = append(routes, &routev3.Route{Match: envoy.AnyTunnel(translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region))), Action: &routev3.Route_Route{Route: action}})
 	}
-	return translate.ForAnyHost(ProbeName, append(routes, envoy.DirectResponse(connectMatch(), http.StatusNotFound, "expected a region of another network in the header "+tunnel.RegionHeader))...)
+	return translate.ForAnyHost(ProbeName, append(routes, envoy.DirectResponse(envoy.AnyTunnel(), http.StatusNotFound, "expected a region of another network in the header "+tunnel.RegionHeader))...)
 }
 
 // StatusListener serves readiness and metrics.
 func StatusListener(at netip.AddrPort) *listenerv3.Listener {
 	routes := translate.ForAnyHost(StatusName, append(readyRoutes(),
-		&routev3.Route{Match: getMatch(envoy.MetricsPath), Action: &routev3.Route_Route{Route: translate.ToCluster(AdminCluster)}},
+		&routev3.Route{Match: envoy.GetRequests(envoy.MetricsPath), Action: &routev3.Route_Route{Route: translate.ToCluster(AdminCluster)}},
 		envoy.DirectResponse(translate.AnyPath(), http.StatusNotFound, "this port serves only GET "+tunnel.ReadyPath+" and GET "+envoy.MetricsPath))...)
-	l := envoy.SocketListener(StatusName, at, translate.Chain(&hcmv3.HttpConnectionManager{
-		StatPrefix: StatusName, RouteSpecifier: &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes}, HttpFilters: []*hcmv3.HttpFilter{translate.Router()},
-		RequestHeadersTimeout:     durationpb.New(envoy.RequestHeadersTimeout),
-		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(envoy.MetricsIdleTimeout)},
-		HttpProtocolOptions:       &corev3.Http1ProtocolOptions{AcceptHttp_10: true, DefaultHostForHttp_10: StatusName}, // as some load balancers send
-	}, nil))
+	manager := envoy.StatusManager(StatusName, routes, translate.Router())
+	// Some load balancers send HTTP/1.0.
+	manager.HttpProtocolOptions = &corev3.Http1ProtocolOptions{AcceptHttp_10: true, DefaultHostForHttp_10: StatusName}
+	l := envoy.SocketListener(StatusName, at, translate.Chain(manager, nil))
 	l.StatPrefix = StatusName
 	l.DrainType = listenerv3.Listener_MODIFY_ONLY
 	l.BypassOverloadManager = true
@@ -94,8 +88,8 @@ func StatusListener(at netip.AddrPort) *listenerv3.Listener {
 
 func readyRoutes() []*routev3.Route {
 	return []*routev3.Route{
-		envoy.DirectResponse(WhileDraining(getMatch(tunnel.ReadyPath)), http.StatusServiceUnavailable, "draining"),
-		envoy.DirectResponse(getMatch(tunnel.ReadyPath), http.StatusOK, "ready"),
+		envoy.DirectResponse(WhileDraining(envoy.GetRequests(tunnel.ReadyPath)), http.StatusServiceUnavailable, "draining"),
+		envoy.DirectResponse(envoy.GetRequests(tunnel.ReadyPath), http.StatusOK, "ready"),
 	}
 }
 
@@ -103,16 +97,6 @@ func readyRoutes() []*routev3.Route {
 func WhileDraining(m *routev3.RouteMatch) *routev3.RouteMatch {
 	m.RuntimeFraction = &corev3.RuntimeFractionalPercent{DefaultValue: &typev3.FractionalPercent{}, RuntimeKey: tunnel.DrainingKey}
 	return m
-}
-
-func getMatch(path string) *routev3.RouteMatch {
-	m := translate.ExactPath(path)
-	m.Headers = []*routev3.HeaderMatcher{translate.HasHeader(":method", translate.Matcher(http.MethodGet))}
-	return m
-}
-
-func connectMatch(headers ...*routev3.HeaderMatcher) *routev3.RouteMatch {
-	return &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_ConnectMatcher_{ConnectMatcher: &routev3.RouteMatch_ConnectMatcher{}}, Headers: headers}
 }
 
 // AdminCluster leads from a gateway's status port to the metrics of its admin interface.

@@ -157,7 +157,7 @@ func (r relay) internalListener() *listenerv3.Listener {
 func (r relay) manager() *hcmv3.HttpConnectionManager {
 	action := translate.ToCluster(r.to)
 	action.Timeout = durationpb.New(0)
-	routes := translate.ForAnyHost(r.name, &routev3.Route{Match: connectMatch(), Action: &routev3.Route_Route{Route: action}})
+	routes := translate.ForAnyHost(r.name, &routev3.Route{Match: envoy.AnyTunnel(), Action: &routev3.Route_Route{Route: action}})
 	routes.ValidateClusters = wrapperspb.Bool(false) // a region has no cluster while it has no gateways
 	router := translate.Router()
 	if r.isSecond {

@@ -42,8 +42,7 @@ func (s ServedPort) classFilters(class access.Class, policy ServedPolicy, proxy 
 	case class.DryRun != nil && class.DryRun.Denied:
 		proxy.StatPrefix = "dry_run_denied"
 		proxy.AccessLogOptions = &tcpv3.TcpProxy_TcpAccessLogOptions{FlushAccessLogOnConnected: true}
-		connected := &accesslogv3.LogTypeFilter{Types: []logdatav3.AccessLogType{logdatav3.AccessLogType_TcpUpstreamConnected}}
-		proxy.AccessLog = s.dryRunLog(&accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_LogTypeFilter{LogTypeFilter: connected}}, map[string]string{"caller": recordedCaller})
+		proxy.AccessLog = s.dryRunLog(LogType(logdatav3.AccessLogType_TcpUpstreamConnected), map[string]string{"caller": recordedCaller})
 	}
 	return NetworkFilters(proxy)
 }
@@ -90,9 +89,9 @@ func (s ServedPort) httpManager(t access.Table, callerFormat string) *hcmv3.Http
 			}
 		}
 		rbac.ShadowRules = translate.TableRules(shadow)
-		both := &accesslogv3.AndFilter{Filters: []*accesslogv3.AccessLogFilter{rbacResult("shadow_engine_result", "denied"), rbacResult("enforced_engine_result", "allowed")}}
+		wouldDeny := both(rbacResult("shadow_engine_result", "denied"), rbacResult("enforced_engine_result", "allowed"))
 		fields := map[string]string{"caller": callerFormat, "method": "%REQ(:METHOD)%", "path": "%PATH(NQ:PATH)%"}
-		m.AccessLog = s.dryRunLog(&accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_AndFilter{AndFilter: both}}, fields)
+		m.AccessLog = s.dryRunLog(wouldDeny, fields)
 	}
 	m.HttpFilters = []*hcmv3.HttpFilter{translate.HTTPFilter(translate.CallersFilter, rbac), translate.Router()}
 	return m

@@ -54,8 +54,5 @@ func withTTL(ttl int64) []*corev3.SocketOption {
 // ackWithData makes Linux hold the last packet of the TCP handshake for up to 200 ms, and send it with the first data.
 // That also helps where neither side has capture rules for an announcement.
 func ackWithData() *corev3.SocketOption {
-	return &corev3.SocketOption{
-		Description: "TCP_DEFER_ACCEPT", Level: ipprotoTCP, Name: tcpDeferAccept,
-		Value: &corev3.SocketOption_IntValue{IntValue: 1},
-	}
+	return socketOption("TCP_DEFER_ACCEPT", ipprotoTCP, tcpDeferAccept, 1)
 }

@@ -21,7 +21,7 @@ import (
 
 // propagateB3 modifies an HTTP filter that has a tracer.
 func propagateB3(m *hcmv3.HttpConnectionManager) {
-	read := &corev3.TypedExtensionConfig{Name: "read_b3", TypedConfig: translate.Pack(&earlyv3.HeaderMutation{Mutations: readB3()})}
+	read := translate.Extension("read_b3", &earlyv3.HeaderMutation{Mutations: readB3()})
 	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions, read)
 
 	last := len(m.HttpFilters) - 1

@@ -18,7 +18,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/xds/ir"
-	"github.com/federator/federator/xds/translate"
 )
 
 // This file counts the failures that only the calling side sees. A cheap filter comes first in each log, so that other calls
@@ -32,9 +31,6 @@ const minMute, maxMute = 900 * time.Millisecond, 61 * time.Second
 // reports that as UNKNOWN. A server whose own timer expires first may send CANCELLED.
 func expired(wanted bool) *accesslogv3.AccessLogFilter {
 	header := &routev3.HeaderMatcher{Name: ir.DeadlineHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_PresentMatch{PresentMatch: wanted}}
-	hasDeadline := &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_HeaderFilter{
-		HeaderFilter: &accesslogv3.HeaderFilter{Header: header},
-	}}
 	unknown := []accesslogv3.GrpcStatusFilter_Status{accesslogv3.GrpcStatusFilter_UNKNOWN, accesslogv3.GrpcStatusFilter_CANCELED}
 	hasNoStatus := &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_GrpcStatusFilter{
 		GrpcStatusFilter: &accesslogv3.GrpcStatusFilter{Statuses: unknown, Exclude: !wanted},
@@ -43,17 +39,11 @@ func expired(wanted bool) *accesslogv3.AccessLogFilter {
 	if !wanted {
 		expression, join = "!("+expression+")", either
 	}
-	config := &celv3.ExpressionFilter{
+	lastedThatLong := celFilter(&celv3.ExpressionFilter{
 		Expression: expression,
 		CelConfig:  &corev3.CelExpressionConfig{EnableStringFunctions: true},
-	}
-	lastedThatLong := &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{
-		ExtensionFilter: &accesslogv3.ExtensionFilter{
-			Name:       "envoy.access_loggers.extension_filters.cel",
-			ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: translate.Pack(config)},
-		},
-	}}
-	return join(hasDeadline, join(hasNoStatus, lastedThatLong))
+	})
+	return join(withHeader(header), join(hasNoStatus, lastedThatLong))
 }
 
 // unknownLog counts the calls that pass a filter, and for which a text contains a part. target has what they have asked for.
@@ -67,7 +57,7 @@ func unknownLog(filter *accesslogv3.AccessLogFilter, target, text, part string) 
 func (a Observer) countUnknownHosts(m *hcmv3.HttpConnectionManager) {
 	if a.Signals {
 		host := fmt.Sprintf("%s%%REQ(:AUTHORITY):%d%%", ir.UnknownHostPrefix, ir.MaxUnknownBytes)
-		notFound := statusIs(accesslogv3.ComparisonFilter_EQ, http.StatusNotFound)
+		notFound := StatusIs(accesslogv3.ComparisonFilter_EQ, http.StatusNotFound)
 		m.AccessLog = append(m.AccessLog, unknownLog(notFound, host, "<"+TargetOfHost+">", "<>"))
 	}
 }

@@ -4,9 +4,8 @@ import (
 	"net/http"
 	"strings"
 
-	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	statslogv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/access_loggers/stats/v3"
 	tometadatav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_to_metadata/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
@@ -18,6 +17,7 @@ import (
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // This file has what Envoy needs to say why a request failed; see package cause.
@@ -33,11 +33,11 @@ func answerValue(item string) string {
 func markOwnAnswers(m *hcmv3.HttpConnectionManager) {
 	mark := func(cause signals.Cause, filter *accesslogv3.AccessLogFilter) {
 		mapper := &hcmv3.ResponseMapper{Filter: filter}
-		mapper.HeadersToAdd = append(mapper.HeadersToAdd, setHeader(ir.CauseHeader, string(cause)))
+		mapper.HeadersToAdd = append(mapper.HeadersToAdd, SetHeader(ir.CauseHeader, string(cause)))
 		m.LocalReplyConfig.Mappers = append(m.LocalReplyConfig.Mappers, mapper)
 	}
-	mark(signals.Denied, statusIs(accesslogv3.ComparisonFilter_EQ, http.StatusForbidden))
-	mark(signals.RateLimited, statusIs(accesslogv3.ComparisonFilter_EQ, http.StatusTooManyRequests)) // its flag is set only afterwards
+	mark(signals.Denied, StatusIs(accesslogv3.ComparisonFilter_EQ, http.StatusForbidden))
+	mark(signals.RateLimited, StatusIs(accesslogv3.ComparisonFilter_EQ, http.StatusTooManyRequests)) // its flag is set only afterwards
 	mark(signals.LimitUnavailable, withFlags("RLSE"))
 	mark(signals.ProgramDown, withFlags("UF", "UH"))
 	mark(signals.Reset, withFlags("UC", "UR"))
@@ -108,28 +108,24 @@ func causeItems(atGateway bool) string {
 
 // withReason adds the tag that has the word for the text of a format. A series without one gets a default, or is dropped if that is empty.
 func withReason(stat *statslogv3.Config_Stat, format string, reasons []ir.Reason, otherwise string) *statslogv3.Config_Stat {
-	become := func(word string) *xdsmatcherv3.Matcher_OnMatch {
+	become := func(word string) *xdsmatch.Choice {
 		change := &transformv3.TransformStat{UpdateTag: &transformv3.TransformStat_UpdateTag{NewTagValue: word}}
 		if word == "" {
 			change = &transformv3.TransformStat{DropStat: &transformv3.TransformStat_DropStat{}}
 		}
-		action := &xdscorev3.TypedExtensionConfig{Name: "word", TypedConfig: translate.Pack(change)}
-		return &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{Action: action}}
+		return xdsmatch.Action("word", change)
 	}
-	input := &xdscorev3.TypedExtensionConfig{Name: "text", TypedConfig: translate.Pack(&statinputsv3.StatTagValueInput{})}
-	list := &xdsmatcherv3.Matcher_MatcherList{}
+	var options []*xdsmatch.Option
 	for _, r := range reasons {
-		contains := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Contains{Contains: r.Part}}
-		single := &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
-			Input:   input,
-			Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_ValueMatch{ValueMatch: contains},
-		}
-		list.Matchers = append(list.Matchers, &xdsmatcherv3.Matcher_MatcherList_FieldMatcher{
-			Predicate: &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{SinglePredicate: single}},
-			OnMatch:   become(r.Word),
-		})
+		hasPart := xdsmatch.Value("text", &statinputsv3.StatTagValueInput{}, xdsmatch.Contains(r.Part))
+		options = append(options, &xdsmatch.Option{Predicate: hasPart, OnMatch: become(r.Word)})
 	}
-	rules := &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: list}, OnNoMatch: become(otherwise)}
+	rules := xdsmatch.FirstOf(options, become(otherwise))
 	stat.Tags = append(stat.Tags, &statslogv3.Config_Tag{Name: ir.ReasonTag, ValueFormat: format, Rules: rules})
 	return stat
+}
+
+func withHeader(header *routev3.HeaderMatcher) *accesslogv3.AccessLogFilter {
+	filter := &accesslogv3.HeaderFilter{Header: header}
+	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_HeaderFilter{HeaderFilter: filter}}
 }

@@ -17,11 +17,7 @@ import (
 func envoyCluster(o *ir.Config, name string, spec ir.ClusterSpec, secrets string) *clusterv3.Cluster {
 	c := translate.EDSCluster(name)
 	c.ConnectTimeout = durationpb.New(connectTimeout(o, name, spec))
-	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{
-		LocalityConfigSpecifier: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig_{LocalityWeightedLbConfig: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig{}},
-		HealthyPanicThreshold:   &typev3.Percent{Value: 1}, // ejected endpoints are tried when no other is left
-		UpdateMergeWindow:       durationpb.New(0),
-	}
+	c.CommonLbConfig = WeightedLocalities()
 	// Unlike gRPC, Envoy keeps choosing an endpoint that refuses connections. Outlier detection
 	// makes it fail over without the help of a replica. Application errors do not eject an
 	// endpoint.
@@ -98,4 +94,15 @@ func policiesOf(o *ir.Config, cluster string) (policies []traffic.Effective) {
 		policies = append(policies, o.Policy)
 	}
 	return policies
+}
+
+// WeightedLocalities balances by the weights of the localities.
+func WeightedLocalities() *clusterv3.Cluster_CommonLbConfig {
+	return &clusterv3.Cluster_CommonLbConfig{
+		LocalityConfigSpecifier: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig_{
+			LocalityWeightedLbConfig: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig{},
+		},
+		HealthyPanicThreshold: &typev3.Percent{Value: 1}, // ejected and failing endpoints are tried when no other is left
+		UpdateMergeWindow:     durationpb.New(0),
+	}
 }

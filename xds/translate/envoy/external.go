@@ -65,7 +65,10 @@ func routeNamed(part string) *accesslogv3.AccessLogFilter {
 
 // matching returns a filter with an expression in CEL.
 func matching(cel string) *accesslogv3.AccessLogFilter {
-	expression := &celv3.ExpressionFilter{Expression: cel}
+	return celFilter(&celv3.ExpressionFilter{Expression: cel})
+}
+
+func celFilter(expression *celv3.ExpressionFilter) *accesslogv3.AccessLogFilter {
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{ExtensionFilter: &accesslogv3.ExtensionFilter{
 		Name:       "envoy.access_loggers.extension_filters.cel",
 		ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: translate.Pack(expression)},
@@ -100,8 +103,9 @@ func ExternalRoutes(name string, hosts []*routev3.VirtualHost, others string, ex
 }
 
 // AnyTunnel matches the requests with the method CONNECT, which have no path.
-func AnyTunnel() *routev3.RouteMatch {
-	return &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_ConnectMatcher_{ConnectMatcher: &routev3.RouteMatch_ConnectMatcher{}}}
+func AnyTunnel(headers ...*routev3.HeaderMatcher) *routev3.RouteMatch {
+	connect := &routev3.RouteMatch_ConnectMatcher_{ConnectMatcher: &routev3.RouteMatch_ConnectMatcher{}}
+	return &routev3.RouteMatch{PathSpecifier: connect, Headers: headers}
 }
 
 func forwarding(cluster string) *routev3.Route {
@@ -111,7 +115,7 @@ func forwarding(cluster string) *routev3.Route {
 		Match:                  translate.AnyPath(),
 		Action:                 &routev3.Route_Route{Route: action},
 		RequestHeadersToRemove: []string{protoHeader},
-		RequestHeadersToAdd:    []*corev3.HeaderValueOption{setHeader(protoHeader, "%REQ("+ownProtoHeader+")%")},
+		RequestHeadersToAdd:    []*corev3.HeaderValueOption{SetHeader(protoHeader, "%REQ("+ownProtoHeader+")%")},
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	celexpr "cel.dev/expr"
-	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	xdstypev3 "github.com/cncf/xds/go/xds/type/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -17,8 +16,10 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 const fallbackFilter = "fallback"
@@ -27,9 +28,7 @@ const fallbackFilter = "fallback"
 var unsentDetails = []string{"no_healthy_upstream", "cluster_not_found", "{overflow", "connection_failure", "{connection_timeout"}
 
 func disabledFallbackFilter() *hcmv3.HttpFilter {
-	filter := translate.HTTPFilter(fallbackFilter, &customv3.CustomResponse{})
-	filter.Disabled = true
-	return filter
+	return translate.DisabledFilter(fallbackFilter, &customv3.CustomResponse{})
 }
 
 // applyFixedResponse modifies a complete route. unusable is true if the route has no backend to forward to.
@@ -44,13 +43,13 @@ func applyFixedResponse(route *routev3.Route, f *traffic.FixedResponse, unusable
 	headers, _ := headerChanges(&changes)
 	var body *corev3.DataSource
 	if f.Body != "" {
-		body = &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: f.Body}}
+		body = translate.InlineText(f.Body)
 	}
 	switch {
 	case !f.IsFallback() || unusable:
 		route.Action = &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: f.Status, Body: body}}
 		route.ResponseHeadersToAdd = append(route.ResponseHeadersToAdd, headers...)
-		route.ResponseHeadersToAdd = append(route.ResponseHeadersToAdd, setHeader(ir.CauseHeader, ir.FixedMark))
+		route.ResponseHeadersToAdd = append(route.ResponseHeadersToAdd, SetHeader(ir.CauseHeader, ir.FixedMark))
 	case route.GetRoute() != nil:
 		answer := &localv3.LocalResponsePolicy{StatusCode: wrapperspb.UInt32(f.Status), Body: body, ResponseHeadersToAdd: headers}
 		translate.ConfigureFilter(&route.TypedPerFilterConfig, fallbackFilter, replaceUnsent(answer))
@@ -59,42 +58,23 @@ func applyFixedResponse(route *routev3.Route, f *traffic.FixedResponse, unusable
 
 // HasFixedResponse reports whether a route always answers with the response of a policy.
 func HasFixedResponse(route *routev3.Route) bool {
-	isMark := func(h *corev3.HeaderValueOption) bool { return proto.Equal(h, setHeader(ir.CauseHeader, ir.FixedMark)) }
+	isMark := func(h *corev3.HeaderValueOption) bool { return proto.Equal(h, SetHeader(ir.CauseHeader, ir.FixedMark)) }
 	return slices.ContainsFunc(route.GetResponseHeadersToAdd(), isMark)
 }
 
 // replaceUnsent returns the configuration that replaces the answers with [unsentDetails]. Only CEL can read the details.
 func replaceUnsent(answer *localv3.LocalResponsePolicy) *customv3.CustomResponse {
-	var alternatives []*predicate
-	for _, part := range unsentDetails {
-		alternatives = append(alternatives, detailsContain(part))
-	}
-	unsent := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{
-		OrMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: alternatives},
-	}}
-	replace := &xdscorev3.TypedExtensionConfig{Name: fallbackFilter, TypedConfig: translate.Pack(answer)}
-	list := &xdsmatcherv3.Matcher_MatcherList{Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{
-		Predicate: unsent,
-		OnMatch:   &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{Action: replace}},
-	}}}
-	matcher := &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: list}}
-	return &customv3.CustomResponse{CustomResponseMatcher: matcher}
+	unsent := xdsmatch.Either(lists.Map(unsentDetails, detailsContain)...)
+	return &customv3.CustomResponse{CustomResponseMatcher: xdsmatch.When(unsent, xdsmatch.Action(fallbackFilter, answer))}
 }
 
 // detailsContain is the expression response.code_details.contains(part). Envoy accepts it only as a parsed tree.
-func detailsContain(part string) *predicate {
+func detailsContain(part string) *xdsmatch.Predicate {
 	response := &celexpr.Expr{Id: 1, ExprKind: &celexpr.Expr_IdentExpr{IdentExpr: &celexpr.Expr_Ident{Name: "response"}}}
 	details := &celexpr.Expr{Id: 2, ExprKind: &celexpr.Expr_SelectExpr{SelectExpr: &celexpr.Expr_Select{Operand: response, Field: "code_details"}}}
 	text := &celexpr.Constant{ConstantKind: &celexpr.Constant_StringValue{StringValue: part}}
 	call := &celexpr.Expr_Call{Function: "contains", Target: details, Args: []*celexpr.Expr{{Id: 3, ExprKind: &celexpr.Expr_ConstExpr{ConstExpr: text}}}}
 	parsed := &celexpr.ParsedExpr{Expr: &celexpr.Expr{Id: 4, ExprKind: &celexpr.Expr_CallExpr{CallExpr: call}}}
 	matcher := &xdsmatcherv3.CelMatcher{ExprMatch: &xdstypev3.CelExpression{CelExprParsed: parsed}}
-	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
-		SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
-			Input: &xdscorev3.TypedExtensionConfig{Name: "response", TypedConfig: translate.Pack(&xdsmatcherv3.HttpAttributesCelMatchInput{})},
-			Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_CustomMatch{
-				CustomMatch: &xdscorev3.TypedExtensionConfig{Name: "details", TypedConfig: translate.Pack(matcher)},
-			},
-		},
-	}}
+	return xdsmatch.Custom("response", &xdsmatcherv3.HttpAttributesCelMatchInput{}, "details", matcher)
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	preservecasev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/header_formatters/preserve_case/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
@@ -83,8 +83,7 @@ func AddUpgrades(m *hcmv3.HttpConnectionManager, protocols []string) (added []*h
 		accepted = append(accepted, upgrade.GetUpgradeType())
 	}
 	// A server may ignore the offer of an upgrade. Envoy would answer an unknown one with 403.
-	others := &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex("(?i)" + anyTextExcept(accepted))}
-	m.HttpProtocolOptions.IgnoreHttp_11Upgrade = []*matcherv3.StringMatcher{{MatchPattern: others}}
+	m.HttpProtocolOptions.IgnoreHttp_11Upgrade = []*matcherv3.StringMatcher{translate.MatchingRegex("(?i)" + anyTextExcept(accepted))}
 	return added
 }
 
@@ -108,9 +107,7 @@ func upstreamHTTP() *httpv3.HttpProtocolOptions {
 // http1Options keeps trailers, the case of header names, and reason phrases. Both the listener and the
 // cluster need them.
 func http1Options() *corev3.Http1ProtocolOptions {
-	preserveCase := &corev3.TypedExtensionConfig{
-		Name: "preserve_case", TypedConfig: translate.Pack(&preservecasev3.PreserveCaseFormatterConfig{ForwardReasonPhrase: true}),
-	}
+	preserveCase := translate.Extension("preserve_case", &preservecasev3.PreserveCaseFormatterConfig{ForwardReasonPhrase: true})
 	return &corev3.Http1ProtocolOptions{
 		EnableTrailers: true,
 		HeaderKeyFormat: &corev3.Http1ProtocolOptions_HeaderKeyFormat{
@@ -130,21 +127,17 @@ func Pings(interval, timeout time.Duration) *corev3.KeepaliveSettings {
 // grpcTimeoutStatus ends a gRPC call that timed out with DEADLINE_EXCEEDED. Envoy would translate its
 // status 504 to UNAVAILABLE, which callers retry.
 func grpcTimeoutStatus() *hcmv3.ResponseMapper {
-	timedOut := &accesslogv3.AccessLogFilter_ResponseFlagFilter{ResponseFlagFilter: &accesslogv3.ResponseFlagFilter{Flags: []string{"UT"}}}
-	isGRPC := &accesslogv3.AccessLogFilter_HeaderFilter{
-		HeaderFilter: &accesslogv3.HeaderFilter{Header: translate.HasHeader("content-type", translate.Matcher(grpcContentTypes))},
-	}
-	both := &accesslogv3.AndFilter{Filters: []*accesslogv3.AccessLogFilter{{FilterSpecifier: timedOut}, {FilterSpecifier: isGRPC}}}
+	isGRPC := withHeader(translate.HasHeader("content-type", translate.Matcher(grpcContentTypes)))
 	return &hcmv3.ResponseMapper{
-		Filter:       &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_AndFilter{AndFilter: both}},
-		HeadersToAdd: []*corev3.HeaderValueOption{setHeader("grpc-status", strconv.Itoa(int(codes.DeadlineExceeded)))},
+		Filter:       both(withFlags("UT"), isGRPC),
+		HeadersToAdd: []*corev3.HeaderValueOption{SetHeader("grpc-status", strconv.Itoa(int(codes.DeadlineExceeded)))},
 	}
 }
 
 // grpcContentTypes is a pattern for [translate.Matcher].
 const grpcContentTypes = "application/grpc*"
 
-func setHeader(name, value string) *corev3.HeaderValueOption {
+func SetHeader(name, value string) *corev3.HeaderValueOption {
 	return &corev3.HeaderValueOption{
 		Header:       &corev3.HeaderValue{Key: name, Value: value},
 		AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
@@ -173,4 +166,29 @@ func anyTextExcept(words []string) string {
 		alternatives = append(alternatives, regexp.QuoteMeta(string(first))+anyTextExcept(rests[first]))
 	}
 	return "(?:" + strings.Join(alternatives, "|") + ")"
+}
+
+// OnlyHTTP2 makes a cluster speak HTTP/2, whichever version its callers use.
+func OnlyHTTP2(options *corev3.Http2ProtocolOptions) *httpv3.HttpProtocolOptions_ExplicitHttpConfig_ {
+	return &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{
+		ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: options},
+	}}
+}
+
+// StatusManager serves fixed routes on a port for probes and metrics.
+func StatusManager(name string, routes *routev3.RouteConfiguration, filters ...*hcmv3.HttpFilter) *hcmv3.HttpConnectionManager {
+	return &hcmv3.HttpConnectionManager{
+		StatPrefix:                name,
+		RouteSpecifier:            &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes},
+		HttpFilters:               filters,
+		RequestHeadersTimeout:     durationpb.New(RequestHeadersTimeout),
+		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(MetricsIdleTimeout)},
+	}
+}
+
+// GetRequests matches the requests for a path that have the method GET.
+func GetRequests(path string) *routev3.RouteMatch {
+	m := translate.ExactPath(path)
+	m.Headers = []*routev3.HeaderMatcher{translate.HasHeader(":method", translate.Exactly("GET"))}
+	return m
 }

@@ -3,17 +3,13 @@ package envoy
 import (
 	"cmp"
 
-	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
-	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matchingv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/matching/v3"
-	actionv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/matcher/action/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -21,6 +17,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // This file adapts the clusters, routes and filters of services to an ingress gateway.
@@ -38,10 +35,7 @@ func IngressRoutes(r *ir.Rule, scheme string) []*routev3.Route {
 }
 
 func skipAlways() *matchingv3.ExtensionWithMatcherPerRoute {
-	skip := &xdscorev3.TypedExtensionConfig{Name: "skip", TypedConfig: translate.Pack(&actionv3.SkipFilter{})}
-	return &matchingv3.ExtensionWithMatcherPerRoute{XdsMatcher: &xdsmatcherv3.Matcher{
-		OnNoMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{Action: skip}},
-	}}
+	return &matchingv3.ExtensionWithMatcherPerRoute{XdsMatcher: xdsmatch.Always(skip())}
 }
 
 // ingressRoutesByPort translates a rule whose branches have no filters of their own.
@@ -64,7 +58,7 @@ func ingressRoutesByPort(r *ir.Rule, scheme string) []*routev3.Route {
 	if r.Redirect.Hostname != "" {
 		return []*routev3.Route{route}
 	}
-	hasPort := &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex(`.*:[0-9]+`)}}
+	hasPort := translate.MatchingRegex(`.*:[0-9]+`)
 	withPort.Match.Headers = append(withPort.Match.Headers, translate.HasHeader(":authority", hasPort))
 	return []*routev3.Route{withPort, route}
 }

@@ -39,11 +39,7 @@ func withGRPCMirrors(routes []*routev3.Route) (out []*routev3.Route) {
 func upstreamHTTPOf(cluster string) *httpv3.HttpProtocolOptions {
 	options := upstreamHTTP()
 	if strings.HasSuffix(cluster, ir.HTTP2Suffix) {
-		options.UpstreamProtocolOptions = &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{
-			ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{
-				Http2ProtocolOptions: options.GetUseDownstreamProtocolConfig().GetHttp2ProtocolOptions(),
-			},
-		}}
+		options.UpstreamProtocolOptions = OnlyHTTP2(options.GetUseDownstreamProtocolConfig().GetHttp2ProtocolOptions())
 	}
 	return options
 }

@@ -7,6 +7,8 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	caresv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/network/dns_resolver/cares/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -18,7 +20,7 @@ import (
 // WithoutSearchDomains keeps a Service or a pod from answering for a public name.
 func WithoutSearchDomains() *corev3.TypedExtensionConfig {
 	config := &caresv3.CaresDnsResolverConfig{DnsResolverOptions: &corev3.DnsResolverOptions{NoDefaultSearchDomain: true}}
-	return &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares", TypedConfig: translate.Pack(config)}
+	return translate.Extension("envoy.network.dns_resolver.cares", config)
 }
 
 // OutsideKeepalive replaces the program's own probes, which end at its sidecar. These keep the connection alive in NAT gateways
@@ -48,4 +50,19 @@ func (a Observer) CountTunnels(proxy *tcpv3.TcpProxy, target string) {
 		a.CountConnections(proxy, target, false)
 		proxy.AccessLog = proxy.GetAccessLog()[:opened+1]
 	}
+}
+
+// PublicTLS verifies a server outside the federation against authorities in PEM, or if there are none, against a file of roots.
+func PublicTLS(host string, name *matcherv3.StringMatcher, authorities, systemRoots string) *tlsv3.UpstreamTlsContext {
+	validation := &tlsv3.CertificateValidationContext{
+		TrustedCa:                 translate.InFile(systemRoots),
+		MatchTypedSubjectAltNames: []*tlsv3.SubjectAltNameMatcher{{SanType: tlsv3.SubjectAltNameMatcher_DNS, Matcher: name}},
+	}
+	if authorities != "" {
+		validation.TrustedCa = translate.InlineText(authorities)
+	}
+	return &tlsv3.UpstreamTlsContext{Sni: host, CommonTlsContext: &tlsv3.CommonTlsContext{
+		TlsParams:             &tlsv3.TlsParameters{TlsMaximumProtocolVersion: tlsv3.TlsParameters_TLSv1_3},
+		ValidationContextType: &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: validation},
+	}}
 }

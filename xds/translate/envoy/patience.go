@@ -46,10 +46,7 @@ func LimitWaiting(c *clusterv3.Cluster) {
 func BePatient(c *clusterv3.Cluster) {
 	c.ConnectTimeout = durationpb.New(patientTimeout)
 	LimitWaiting(c)
-	AddSocketOptions(c, &corev3.SocketOption{
-		Description: "TCP_SYNCNT", Level: ipprotoTCP, Name: tcpSynCount,
-		Value: &corev3.SocketOption_IntValue{IntValue: patientSYNs},
-	})
+	AddSocketOptions(c, socketOption("TCP_SYNCNT", ipprotoTCP, tcpSynCount, patientSYNs))
 }
 
 // PatientCopy returns a cluster with the endpoints and the statistics of another one, and with [BePatient].

@@ -62,8 +62,7 @@ func limitGRPCStreams(routes []*routev3.Route, ofGRPCRoute bool, port catalog.Po
 // not depend on policies, because a changed listener drains its connections. Each is disabled, and
 // costs nothing, until a route configures it.
 func envoyClientFilters() []*hcmv3.HttpFilter {
-	fault := translate.HTTPFilter(translate.FaultFilter, &faultv3.HTTPFault{})
-	fault.Disabled = true
+	fault := translate.DisabledFilter(translate.FaultFilter, &faultv3.HTTPFault{})
 	return []*hcmv3.HttpFilter{disabledRateLimitFilter(), fault, disabledFallbackFilter()}
 }
 

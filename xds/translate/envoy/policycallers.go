@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"slices"
 
-	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
@@ -31,10 +29,10 @@ func (p *ServedPolicy) enforce(limits []ir.ServerLimit) {
 // takes no token. The limits are in routes that Envoy fetches, so that changing them drains nothing,
 // and all filter chains share their buckets.
 func (s ServedPort) withCallerLimits(m *hcmv3.HttpConnectionManager, policy ServedPolicy) *hcmv3.HttpConnectionManager {
-	setCaller := &earlyheadersv3.HeaderMutation{Mutations: []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Append{Append: &corev3.HeaderValueOption{
-		Header: &corev3.HeaderValue{Key: callerHeader, Value: recordedCaller}, AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD, KeepEmptyValue: true,
-	}}}}}
-	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions, &corev3.TypedExtensionConfig{Name: callerHeader, TypedConfig: translate.Pack(setCaller)})
+	header := appendHeader(callerHeader, recordedCaller)
+	header[0].GetAppend().KeepEmptyValue = true
+	setCaller := &earlyheadersv3.HeaderMutation{Mutations: header}
+	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions, translate.Extension(callerHeader, setCaller))
 	m.RouteSpecifier = translate.RoutesByName(s.name())
 	m.HttpFilters = slices.Insert(m.HttpFilters, len(m.HttpFilters)-1, disabledRateLimitFilter())
 	if policy.regional {

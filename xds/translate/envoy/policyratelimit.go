@@ -29,9 +29,7 @@ const (
 )
 
 func disabledRateLimitFilter() *hcmv3.HttpFilter {
-	filter := translate.HTTPFilter(rateLimitFilter, &localratelimitv3.LocalRateLimit{StatPrefix: rateLimitFilter})
-	filter.Disabled = true
-	return filter
+	return translate.DisabledFilter(rateLimitFilter, &localratelimitv3.LocalRateLimit{StatPrefix: rateLimitFilter})
 }
 
 // UnlimitedLocalRateLimit returns a configuration to which descriptors can be added. Each tracks at most maxKeys values.

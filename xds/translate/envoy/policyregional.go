@@ -10,7 +10,6 @@ import (
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ratelimit/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	previoushostsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/host/previous_hosts/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -35,7 +34,7 @@ func RegionalLimitFilter(failClosed bool) string {
 // because a route cannot choose what happens when that call fails.
 func RegionalLimitFilters() (filters []*hcmv3.HttpFilter) {
 	for _, failClosed := range []bool{false, true} {
-		filter := translate.HTTPFilter(RegionalLimitFilter(failClosed), &ratelimitv3.RateLimit{
+		filter := translate.DisabledFilter(RegionalLimitFilter(failClosed), &ratelimitv3.RateLimit{
 			Domain:                         traffic.ServiceDomain,
 			RateLimitService:               rateLimitService(),
 			Timeout:                        durationpb.New(regionalLimitTimeout),
@@ -44,7 +43,6 @@ func RegionalLimitFilters() (filters []*hcmv3.HttpFilter) {
 			RateLimitedAsResourceExhausted: true,
 			EnableRetryAfterHeader:         true,
 		})
-		filter.Disabled = true
 		filters = append(filters, filter)
 	}
 	return filters
@@ -92,8 +90,7 @@ func limitServerRegionally(host *routev3.VirtualHost, limits []ir.ServerLimit, t
 		key := rateLimitKey{actions: NameLimit(l.Service.String(), l.ID())}
 		key.addSelectors(l.RateLimit, trustDomain)
 		if l.Header != nil && l.Header.Value != "" { // the replicas do not compare the entries
-			exact := &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: l.Header.Value}}
-			key.addMatch("value", strings.ToLower(l.Header.Name), exact)
+			key.addMatch("value", strings.ToLower(l.Header.Name), translate.Exactly(l.Header.Value))
 		}
 		config.RateLimits = append(config.RateLimits, &routev3.RateLimit{Actions: key.actions})
 		failClosed = failClosed || l.FailClosed

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	expr "cel.dev/expr"
-	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	xdstypev3 "github.com/cncf/xds/go/xds/type/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // A request that no server has received may try every region. One that was sent may have crashed its server, so it is
@@ -49,7 +49,7 @@ func repeatOnce(region string) *hcmv3.HttpFilter {
 		formatLiteral(region) + "," + endpointField
 	tell := &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{RequestMutations: appendHeader(attemptHeader, values)}}
 	script := &luav3.Lua{
-		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: repeatOnceScript}},
+		DefaultSourceCode: translate.InlineText(repeatOnceScript),
 		SharedVmId:        repeatOnceFilter, // a sidecar has this filter for each port that it calls
 	}
 	run := &compositev3.ExecuteFilterAction{FilterChain: &compositev3.FilterChainConfiguration{TypedConfig: []*corev3.TypedExtensionConfig{
@@ -57,24 +57,10 @@ func repeatOnce(region string) *hcmv3.HttpFilter {
 		{Name: "script", TypedConfig: translate.Pack(script)},
 	}}}
 	condition := &xdsmatcherv3.CelMatcher{ExprMatch: &xdstypev3.CelExpression{CelExprParsed: &expr.ParsedExpr{Expr: needsScript(region)}}}
-	matcher := &xdsmatcherv3.Matcher_MatcherList_FieldMatcher{
-		Predicate: &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
-			SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
-				Input: &xdscorev3.TypedExtensionConfig{Name: "request", TypedConfig: translate.Pack(&xdsmatcherv3.HttpAttributesCelMatchInput{})},
-				Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_CustomMatch{
-					CustomMatch: &xdscorev3.TypedExtensionConfig{Name: "cel", TypedConfig: translate.Pack(condition)},
-				},
-			},
-		}},
-		OnMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
-			Action: &xdscorev3.TypedExtensionConfig{Name: "run", TypedConfig: translate.Pack(run)},
-		}},
-	}
+	isNeeded := xdsmatch.Custom("request", &xdsmatcherv3.HttpAttributesCelMatchInput{}, "cel", condition)
 	return translate.HTTPFilter(repeatOnceFilter, &matchingv3.ExtensionWithMatcher{
-		ExtensionConfig: &corev3.TypedExtensionConfig{Name: repeatOnceFilter, TypedConfig: translate.Pack(&compositev3.Composite{})},
-		XdsMatcher: &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{
-			MatcherList: &xdsmatcherv3.Matcher_MatcherList{Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{matcher}},
-		}},
+		ExtensionConfig: translate.Extension(repeatOnceFilter, &compositev3.Composite{}),
+		XdsMatcher:      xdsmatch.When(isNeeded, xdsmatch.Action("run", run)),
 	})
 }
 

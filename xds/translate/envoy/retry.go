@@ -7,10 +7,8 @@ import (
 	"strings"
 	"time"
 
-	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matchingv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/matching/v3"
 	actionv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/matcher/action/v3"
@@ -25,6 +23,7 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // This file has the filters for the two rules of retries that Envoy's retry policy cannot express.
@@ -45,7 +44,7 @@ const (
 func retryResets() *hcmv3.HttpFilter {
 	addCondition := &headermutationv3.Mutations{RequestMutations: RetryOnReset()}
 	return translate.HTTPFilter(retryResetsFilter, &matchingv3.ExtensionWithMatcher{
-		ExtensionConfig: &corev3.TypedExtensionConfig{Name: retryResetsFilter, TypedConfig: translate.Pack(&headermutationv3.HeaderMutation{Mutations: addCondition})},
+		ExtensionConfig: translate.Extension(retryResetsFilter, &headermutationv3.HeaderMutation{Mutations: addCondition}),
 		XdsMatcher:      skipUnless(isIdempotent()),
 	})
 }
@@ -55,9 +54,7 @@ func RetryOnReset() []*mutationv3.HeaderMutation { return appendHeader("x-envoy-
 
 // retryGRPCResets extends [retryResets] to the gRPC calls of a route.
 func retryGRPCResets(route *routev3.Route) {
-	isGRPC := headerPredicate("content-type", &xdsmatcherv3.StringMatcher{
-		MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: translate.Matcher(grpcContentTypes).GetPrefix()},
-	})
+	isGRPC := headerPredicate("content-type", xdsmatch.Prefix(translate.Matcher(grpcContentTypes).GetPrefix()))
 	perRoute := &matchingv3.ExtensionWithMatcherPerRoute{XdsMatcher: skipUnless(append(isIdempotent(), isGRPC))}
 	translate.ConfigureFilter(&route.TypedPerFilterConfig, retryResetsFilter, perRoute)
 }
@@ -98,8 +95,7 @@ func forIdempotent(route *routev3.Route) *routev3.Route {
 
 // HasIdempotentMethod matches the requests that Envoy may repeat after a reset.
 func HasIdempotentMethod() *routev3.HeaderMatcher {
-	methods := &matcherv3.StringMatcher_SafeRegex{SafeRegex: translate.RouteRegex(strings.Join(idempotentMethods(), "|"))}
-	return translate.HasHeader(":method", &matcherv3.StringMatcher{MatchPattern: methods})
+	return translate.HasHeader(":method", translate.MatchingRegex(strings.Join(idempotentMethods(), "|")))
 }
 
 // idempotentMethods are those of RFC 9110.
@@ -107,48 +103,33 @@ func idempotentMethods() []string {
 	return []string{"GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"}
 }
 
-type predicate = xdsmatcherv3.Matcher_MatcherList_Predicate
-
 // isIdempotent has a predicate for each idempotent method.
-func isIdempotent() (alternatives []*predicate) {
+func isIdempotent() (alternatives []*xdsmatch.Predicate) {
 	for _, method := range idempotentMethods() {
-		exact := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: method}}
-		alternatives = append(alternatives, headerPredicate(":method", exact))
+		alternatives = append(alternatives, headerPredicate(":method", xdsmatch.Exact(method)))
 	}
 	return alternatives
 }
 
-func headerPredicate(name string, value *xdsmatcherv3.StringMatcher) *predicate {
-	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
-		SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
-			Input:   &xdscorev3.TypedExtensionConfig{Name: "header", TypedConfig: translate.Pack(&matcherv3.HttpRequestHeaderMatchInput{HeaderName: name})},
-			Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_ValueMatch{ValueMatch: value},
-		},
-	}}
+func headerPredicate(name string, value *xdsmatcherv3.StringMatcher) *xdsmatch.Predicate {
+	return xdsmatch.Value("header", &matcherv3.HttpRequestHeaderMatchInput{HeaderName: name}, value)
 }
 
 // skipUnless skips a filter for the requests that match none of the alternatives.
-func skipUnless(alternatives []*predicate) *xdsmatcherv3.Matcher {
-	some := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{
-		OrMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: alternatives},
-	}}
-	skip := &xdscorev3.TypedExtensionConfig{Name: "skip", TypedConfig: translate.Pack(&actionv3.SkipFilter{})}
-	return &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{
-		Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{
-			Predicate: &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_NotMatcher{NotMatcher: some}},
-			OnMatch:   &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{Action: skip}},
-		}},
-	}}}
+func skipUnless(alternatives []*xdsmatch.Predicate) *xdsmatcherv3.Matcher {
+	return xdsmatch.When(xdsmatch.Not(xdsmatch.Either(alternatives...)), skip())
 }
 
+func skip() *xdsmatch.Choice { return xdsmatch.Action("skip", &actionv3.SkipFilter{}) }
+
 func appendHeader(name, value string) []*mutationv3.HeaderMutation {
-	return []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Append{Append: setHeader(name, value)}}}
+	return []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Append{Append: SetHeader(name, value)}}}
 }
 
 // clientRouter returns the router of a caller in a region, with [repeatOnce] and the filters that [waitAtLeast] enables.
 func clientRouter(region string) []*hcmv3.HttpFilter {
-	add, remove := translate.HTTPFilter(addBackoffFilter, &headermutationv3.HeaderMutation{}), translate.HTTPFilter(removeBackoffFilter, &headermutationv3.HeaderMutation{})
-	add.Disabled, remove.Disabled = true, true
+	add := translate.DisabledFilter(addBackoffFilter, &headermutationv3.HeaderMutation{})
+	remove := translate.DisabledFilter(removeBackoffFilter, &headermutationv3.HeaderMutation{})
 	upstream := []*hcmv3.HttpFilter{repeatOnce(region), add, translate.HTTPFilter("codec", &codecv3.UpstreamCodec{})}
 	return []*hcmv3.HttpFilter{remove, translate.HTTPFilter("router", &routerv3.Router{SuppressEnvoyHeaders: true, UpstreamHttpFilters: upstream})}
 }
@@ -169,7 +150,7 @@ func waitAtLeast(route *routev3.Route, backoff time.Duration) {
 	backoff = (backoff + step - 1).Truncate(step)
 	seconds := strconv.FormatUint(wrappedSeconds(backoff), 10)
 	mutateResponses(route, addBackoffFilter, appendHeader(backoffHeader, seconds))
-	mutateResponses(route, removeBackoffFilter, []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Remove{Remove: backoffHeader}}})
+	mutateResponses(route, removeBackoffFilter, removeHeader(backoffHeader))
 	route.GetRoute().GetRetryPolicy().RateLimitedRetryBackOff = &routev3.RetryPolicy_RateLimitedRetryBackOff{
 		ResetHeaders: []*routev3.RetryPolicy_ResetHeader{{Name: backoffHeader, Format: routev3.RetryPolicy_SECONDS}},
 		MaxInterval:  durationpb.New(backoff),

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -29,7 +28,7 @@ func otherHosts() *routev3.RouteConfiguration {
 }
 
 func DirectResponse(match *routev3.RouteMatch, status uint32, message string) *routev3.Route {
-	body := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: "federator: " + brief.Clip(message, 800, "") + "\n"}}
+	body := translate.InlineText("federator: " + brief.Clip(message, 800, "") + "\n")
 	return &routev3.Route{Match: match, Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: status, Body: body}}}
 }
 

@@ -50,7 +50,7 @@ func countsOnce(wanted bool) *accesslogv3.AccessLogFilter {
 	if wanted {
 		op = accesslogv3.ComparisonFilter_GE
 	}
-	filter := statusIs(op, aboveAll)
+	filter := StatusIs(op, aboveAll)
 	filter.GetStatusCodeFilter().GetComparison().GetValue().RuntimeKey = ir.CountOnceKey
 	return filter
 }

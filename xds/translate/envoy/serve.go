@@ -5,14 +5,12 @@ import (
 	"net/netip"
 	"slices"
 
-	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	statev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/set_filter_state/v3"
-	inspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
 	setstatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/set_filter_state/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	inputsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/matching/common_inputs/network/v3"
@@ -20,6 +18,7 @@ import (
 	rawv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/raw_buffer/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -27,6 +26,7 @@ import (
 	"github.com/federator/federator/catalog/policy/serverport"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
 // ServedPort is one entry of [Proxy.Serve]: an address at which Envoy accepts connections for
@@ -94,7 +94,12 @@ func (s ServedPort) Listeners(secrets string, policy ServedPolicy, trustDomain s
 func TerminatingTLS(proxy *tcpv3.TcpProxy, secrets string, peers []string, preferredALPN ...string) []*listenerv3.FilterChain {
 	common := CommonTLS(secrets, peers)
 	common.AlpnProtocols = append(preferredALPN, "http/1.1", "h2") // gRPC demands h2, and offers nothing else
-	chains := translate.Chain(proxy, translate.OverTLS(&tlsv3.DownstreamTlsContext{
+	return MutualTLSChain(proxy, common)
+}
+
+// MutualTLSChain is a filter chain that requires a client certificate, and resumes no session.
+func MutualTLSChain(filter proto.Message, common *tlsv3.CommonTlsContext) []*listenerv3.FilterChain {
+	chains := translate.Chain(filter, translate.OverTLS(&tlsv3.DownstreamTlsContext{
 		CommonTlsContext: common, RequireClientCertificate: wrapperspb.Bool(true), DisableStatefulSessionResumption: true,
 		SessionTicketKeysType: &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{DisableStatelessSessionResumption: true},
 	}))
@@ -119,8 +124,7 @@ func (s ServedPort) tlsListener(secrets, trustDomain string, policy ServedPolicy
 		PerConnectionBufferLimitBytes: wrapperspb.UInt32(InternalBufferKiB << 10),
 	}
 	if policy.tappedAs.IsValid() {
-		inspector := &listenerv3.ListenerFilter_TypedConfig{TypedConfig: translate.Pack(&inspectorv3.TlsInspector{})}
-		l.ListenerFilters = []*listenerv3.ListenerFilter{{Name: "tls_inspector", ConfigType: inspector}}
+		l.ListenerFilters = []*listenerv3.ListenerFilter{TLSInspector()}
 		l.ListenerFiltersTimeout = durationpb.New(HandshakeTimeout)
 		CountPlaintext(l, formatLiteral(policy.tappedAs.String()), false)
 	}
@@ -130,7 +134,7 @@ func (s ServedPort) tlsListener(secrets, trustDomain string, policy ServedPolicy
 // RecordCaller passes the caller's SPIFFE ID and issuer to the next listener. They must be hashable:
 // otherwise all callers share one connection pool, which keeps the first caller's value.
 func RecordCaller() *listenerv3.Filter {
-	return callerFilter(&setstatev3.Config{OnDownstreamTlsHandshake: callerState(peerCaller, peerIssuer)})
+	return translate.NetworkFilter(callerKey, &setstatev3.Config{OnDownstreamTlsHandshake: callerState(peerCaller, peerIssuer)})
 }
 
 // NoCaller stands for the SPIFFE ID and the issuer of a caller that uses plaintext.
@@ -138,7 +142,7 @@ const NoCaller = "-"
 
 // RecordNoCaller is [RecordCaller] for a plaintext connection.
 func RecordNoCaller() *listenerv3.Filter {
-	return callerFilter(&setstatev3.Config{OnNewConnection: callerState(NoCaller, NoCaller)})
+	return translate.NetworkFilter(callerKey, &setstatev3.Config{OnNewConnection: callerState(NoCaller, NoCaller)})
 }
 
 func callerState(caller, issuer string) []*statev3.FilterStateValue {
@@ -149,13 +153,9 @@ func callerState(caller, issuer string) []*statev3.FilterStateValue {
 	return values
 }
 
-func callerFilter(config *setstatev3.Config) *listenerv3.Filter {
-	return &listenerv3.Filter{Name: callerKey, ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: translate.Pack(config)}}
-}
-
 // FilterState stores the expansion of a format string under a key.
 func FilterState(key, format string) *statev3.FilterStateValue {
-	text := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: format}}
+	text := translate.InlineText(format)
 	return &statev3.FilterStateValue{
 		Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: key},
 		Value: &statev3.FilterStateValue_FormatString{FormatString: &corev3.SubstitutionFormatString{
@@ -176,14 +176,14 @@ func (s ServedPort) callersListener(policy ServedPolicy) *translate.Resource {
 // CallerChains returns the filter chains of the callers that [RecordCaller] has recorded, and the matcher that selects
 // among them. Their names start with a prefix.
 func (s ServedPort) CallerChains(prefix string, policy ServedPolicy) (chains []*listenerv3.FilterChain, _ *xdsmatcherv3.Matcher) {
-	matchers := &xdsmatcherv3.Matcher_MatcherList{}
+	var options []*xdsmatch.Option
 	// In descending order an ID precedes the wildcards that include it. Its connections
 	// therefore stay open when such a wildcard is removed.
 	for i, class := range policy.Table {
 		chains = append(chains, s.ClassChains(prefix+class.Caller+narrowings(policy.Table, i), class, policy)...)
-		matchers.Matchers = append(matchers.Matchers, SelectChain(class.Caller, chains[len(chains)-1].GetName()))
+		options = append(options, SelectChain(class.Caller, chains[len(chains)-1].GetName()))
 	}
-	return chains, &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: matchers}}
+	return chains, xdsmatch.FirstOf(options, nil)
 }
 
 // ClassChains returns the filter chains of one class. New connections belong to the last one. The chains without a
@@ -202,27 +202,18 @@ func (s ServedPort) ClassChains(name string, class access.Class, policy ServedPo
 }
 
 // SelectChain matches a caller, which may end in *, and selects a filter chain.
-func SelectChain(caller, chain string) *xdsmatcherv3.Matcher_MatcherList_FieldMatcher {
-	value := &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: caller}}
+func SelectChain(caller, chain string) *xdsmatch.Option {
+	value := xdsmatch.Exact(caller)
 	if prefix := translate.Matcher(caller).GetPrefix(); prefix != "" {
-		value.MatchPattern = &xdsmatcherv3.StringMatcher_Prefix{Prefix: prefix}
+		value = xdsmatch.Prefix(prefix)
 	}
-	return &xdsmatcherv3.Matcher_MatcherList_FieldMatcher{
-		Predicate: &xdsmatcherv3.Matcher_MatcherList_Predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
-			SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
-				Input:   &xdscorev3.TypedExtensionConfig{Name: "caller", TypedConfig: translate.Pack(&inputsv3.FilterStateInput{Key: callerKey})},
-				Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_ValueMatch{ValueMatch: value},
-			},
-		}},
-		OnMatch: UseChain(chain),
-	}
+	isCaller := xdsmatch.Value("caller", &inputsv3.FilterStateInput{Key: callerKey}, value)
+	return &xdsmatch.Option{Predicate: isCaller, OnMatch: UseChain(chain)}
 }
 
 // UseChain selects a filter chain. Envoy closes the connection if the listener has none of that name.
-func UseChain(name string) *xdsmatcherv3.Matcher_OnMatch {
-	return &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
-		Action: &xdscorev3.TypedExtensionConfig{Name: "chain", TypedConfig: translate.Pack(wrapperspb.String(name))},
-	}}
+func UseChain(name string) *xdsmatch.Choice {
+	return xdsmatch.Action("chain", wrapperspb.String(name))
 }
 
 // Clusters returns the port's static clusters, for the bootstrap.

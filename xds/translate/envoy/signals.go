@@ -99,10 +99,10 @@ func (s requestSeries) logs(scope *typev3.Scope) []*accesslogv3.AccessLog {
 		reasons = ir.GatewayReasons
 	}
 	explained := withReason(series(ir.AnsweredRequests, withCause), ir.ReasonFormat, reasons, ir.OtherReason)
-	responded := statusIs(accesslogv3.ComparisonFilter_GE, 200)
-	succeeded := both(statusIs(accesslogv3.ComparisonFilter_LE, 399), failedInHeaders(false))
-	failed := either(statusIs(accesslogv3.ComparisonFilter_GE, 400), failedInHeaders(true))
-	unanswered := statusIs(accesslogv3.ComparisonFilter_LE, 199)
+	responded := StatusIs(accesslogv3.ComparisonFilter_GE, 200)
+	succeeded := both(StatusIs(accesslogv3.ComparisonFilter_LE, 399), failedInHeaders(false))
+	failed := either(StatusIs(accesslogv3.ComparisonFilter_GE, 400), failedInHeaders(true))
+	unanswered := StatusIs(accesslogv3.ComparisonFilter_LE, 199)
 	succeeded = both(succeeded, expired(false))
 	unanswered = either(unanswered, both(expired(true), failedInHeaders(false)))
 	succeeded = both(responded, succeeded)
@@ -212,8 +212,8 @@ func scopedLog(scope *typev3.Scope, filter *accesslogv3.AccessLogFilter, config 
 	return &accesslogv3.AccessLog{Name: "signals", Filter: filter, ConfigType: packed}
 }
 
-// statusIs compares the status of a response, which is 0 if there is none.
-func statusIs(op accesslogv3.ComparisonFilter_Op, status uint32) *accesslogv3.AccessLogFilter {
+// StatusIs compares the status of a response, which is 0 if there is none.
+func StatusIs(op accesslogv3.ComparisonFilter_Op, status uint32) *accesslogv3.AccessLogFilter {
 	comparison := &accesslogv3.ComparisonFilter{Op: op, Value: &corev3.RuntimeUInt32{DefaultValue: status}}
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_StatusCodeFilter{
 		StatusCodeFilter: &accesslogv3.StatusCodeFilter{Comparison: comparison},

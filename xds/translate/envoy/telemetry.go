@@ -75,8 +75,8 @@ func (r recorder) recordRequests(m *hcmv3.HttpConnectionManager) {
 func parentBasedSampler(percentage float64) *corev3.TypedExtensionConfig {
 	const prefix = "envoy.tracers.opentelemetry.samplers."
 	share := &typev3.FractionalPercent{Numerator: uint32(math.Round(percentage * 100)), Denominator: typev3.FractionalPercent_TEN_THOUSAND}
-	ratio := &corev3.TypedExtensionConfig{Name: prefix + "trace_id_ratio_based", TypedConfig: translate.Pack(&samplersv3.TraceIdRatioBasedSamplerConfig{SamplingPercentage: share})}
-	return &corev3.TypedExtensionConfig{Name: prefix + "parent_based", TypedConfig: translate.Pack(&samplersv3.ParentBasedSamplerConfig{WrappedSampler: ratio})}
+	ratio := translate.Extension(prefix+"trace_id_ratio_based", &samplersv3.TraceIdRatioBasedSamplerConfig{SamplingPercentage: share})
+	return translate.Extension(prefix+"parent_based", &samplersv3.ParentBasedSamplerConfig{WrappedSampler: ratio})
 }
 
 // recordConnections logs each connection of a TCP proxy when it closes.
@@ -112,20 +112,17 @@ func failedRequests() *accesslogv3.AccessLogFilter {
 		Op: accesslogv3.ComparisonFilter_GE, Value: &corev3.RuntimeUInt32{DefaultValue: 400, RuntimeKey: "federator.error_status"},
 	}}
 	// Envoy derives a gRPC status for every response, and that of a plain 200 is UNKNOWN.
-	isGRPC := &accesslogv3.HeaderFilter{Header: headerWithPrefix("content-type", "application/grpc")}
+	isGRPC := withHeader(headerWithPrefix("content-type", "application/grpc"))
 	notOK := &accesslogv3.GrpcStatusFilter{Statuses: []accesslogv3.GrpcStatusFilter_Status{accesslogv3.GrpcStatusFilter_OK}, Exclude: true}
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_OrFilter{OrFilter: &accesslogv3.OrFilter{Filters: []*accesslogv3.AccessLogFilter{
 		flagged(),
 		{FilterSpecifier: &accesslogv3.AccessLogFilter_StatusCodeFilter{StatusCodeFilter: status}},
-		{FilterSpecifier: &accesslogv3.AccessLogFilter_AndFilter{AndFilter: &accesslogv3.AndFilter{Filters: []*accesslogv3.AccessLogFilter{
-			{FilterSpecifier: &accesslogv3.AccessLogFilter_HeaderFilter{HeaderFilter: isGRPC}},
-			{FilterSpecifier: &accesslogv3.AccessLogFilter_GrpcStatusFilter{GrpcStatusFilter: notOK}},
-		}}}},
+		both(isGRPC, &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_GrpcStatusFilter{GrpcStatusFilter: notOK}}),
 	}}}}
 }
 
 func headerWithPrefix(name, prefix string) *routev3.HeaderMatcher {
-	return &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: translate.Matcher(prefix + "*")}}
+	return translate.HasHeader(name, translate.Matcher(prefix+"*"))
 }
 
 // LogGatewayRequests adds the access log of a whole ingress gateway to an HTTP filter. log may be nil.

@@ -72,8 +72,6 @@ func asCollector(s *ir.Service, c *clusterv3.Cluster) *translate.Resource {
 
 func speakingHTTP2(c *clusterv3.Cluster) *clusterv3.Cluster {
 	options := &corev3.Http2ProtocolOptions{ConnectionKeepalive: upstreamHTTP().GetUseDownstreamProtocolConfig().GetHttp2ProtocolOptions().GetConnectionKeepalive()}
-	c.TypedExtensionProtocolOptions = HTTPProtocolOptions(&httpv3.HttpProtocolOptions{UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{
-		ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: options}},
-	}})
+	c.TypedExtensionProtocolOptions = HTTPProtocolOptions(&httpv3.HttpProtocolOptions{UpstreamProtocolOptions: OnlyHTTP2(options)})
 	return c
 }

@@ -98,34 +98,22 @@ func AddSocketOptions(c *clusterv3.Cluster, options ...*corev3.SocketOption) {
 
 // userTimeout closes a connection whose data stays unacknowledged or unsent.
 func userTimeout(d time.Duration) *corev3.SocketOption {
-	return &corev3.SocketOption{
-		Description: "TCP_USER_TIMEOUT", Level: ipprotoTCP, Name: tcpUserTimeout,
-		Value: &corev3.SocketOption_IntValue{IntValue: d.Milliseconds()},
-	}
+	return socketOption("TCP_USER_TIMEOUT", ipprotoTCP, tcpUserTimeout, d.Milliseconds())
 }
 
 // LimitUnsent limits the data that waits in the kernel, beyond what is on its way.
 func LimitUnsent(bytes int64) *corev3.SocketOption {
-	return &corev3.SocketOption{
-		Description: "TCP_NOTSENT_LOWAT", Level: ipprotoTCP, Name: tcpNotsentLowat,
-		Value: &corev3.SocketOption_IntValue{IntValue: bytes},
-	}
+	return socketOption("TCP_NOTSENT_LOWAT", ipprotoTCP, tcpNotsentLowat, bytes)
 }
 
 // Priority marks a socket in a way that needs no capability.
 func Priority(priority int64) *corev3.SocketOption {
-	return &corev3.SocketOption{
-		Description: "SO_PRIORITY", Level: solSocket, Name: soPriority,
-		Value: &corev3.SocketOption_IntValue{IntValue: priority},
-	}
+	return socketOption("SO_PRIORITY", solSocket, soPriority, priority)
 }
 
 // LimitReceived keeps the kernel from enlarging a socket's receive buffer. Linux doubles the number.
 func LimitReceived(bytes int64) *corev3.SocketOption {
-	return &corev3.SocketOption{
-		Description: "SO_RCVBUF", Level: solSocket, Name: soRcvbuf,
-		Value: &corev3.SocketOption_IntValue{IntValue: bytes},
-	}
+	return socketOption("SO_RCVBUF", solSocket, soRcvbuf, bytes)
 }
 
 // ResetOnClose resets a connection that is closed before both sides have ended it.
@@ -135,4 +123,8 @@ func ResetOnClose() *corev3.SocketOption {
 		Description: "SO_LINGER", Level: solSocket, Name: soLinger,
 		Value: &corev3.SocketOption_BufValue{BufValue: onWithoutDelay},
 	}
+}
+
+func socketOption(description string, level, name, value int64) *corev3.SocketOption {
+	return &corev3.SocketOption{Description: description, Level: level, Name: name, Value: &corev3.SocketOption_IntValue{IntValue: value}}
 }

@@ -3,7 +3,6 @@ package grpc
 import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	aggregatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/aggregate/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
 	"github.com/federator/federator/xds/ir"
@@ -32,18 +31,13 @@ func ReplicasListener(name string) *translate.Resource {
 // ReplicaClusters returns a cluster for each address, and one that tries them in order. They are
 // DNS clusters, because an address may be a host name, which only the client can resolve.
 func ReplicaClusters(addresses []string) (out []*translate.Resource) {
-	all := &aggregatev3.ClusterConfig{}
+	var names []string
 	for _, address := range addresses {
 		c := translate.StaticCluster(replicaCluster+ir.Digest(address), address)
 		c.ClusterDiscoveryType = &clusterv3.Cluster_Type{Type: clusterv3.Cluster_LOGICAL_DNS}
-		all.Clusters = append(all.Clusters, c.GetName())
+		names = append(names, c.GetName())
 		out = append(out, translate.Encode(c.GetName(), c))
 	}
-	aggregate := &clusterv3.Cluster{
-		Name: replicaCluster + "all",
-		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{
-			ClusterType: &clusterv3.Cluster_CustomClusterType{Name: "envoy.clusters.aggregate", TypedConfig: translate.Pack(all)},
-		},
-	}
+	aggregate := &clusterv3.Cluster{Name: replicaCluster + "all", ClusterDiscoveryType: translate.AggregateOf(names...)}
 	return append(out, translate.Encode(aggregate.GetName(), aggregate))
 }
