@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 const (
@@ -245,10 +247,7 @@ func (c *Catalog) Drills() []DrillView {
 // Drill returns the drill with the id; false if there is none.
 func (c *Catalog) Drill(id string) (DrillView, bool) {
 	drills := c.Drills()
-	if i := slices.IndexFunc(drills, func(v DrillView) bool { return v.ID == id }); i >= 0 {
-		return drills[i], true
-	}
-	return DrillView{}, false
+	return lists.Find(drills, func(v DrillView) bool { return v.ID == id })
 }
 
 // Samples returns each region's samples of its answers during the drill, ordered by region.

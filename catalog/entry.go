@@ -37,10 +37,7 @@ func (a acceptedSet) compare(b acceptedSet) int {
 }
 
 func compareClusters(region, cluster, otherRegion, otherCluster string) int {
-	if n := strings.Compare(region, otherRegion); n != 0 {
-		return n
-	}
-	return strings.Compare(cluster, otherCluster)
+	return cmp.Or(strings.Compare(region, otherRegion), strings.Compare(cluster, otherCluster))
 }
 
 // find returns the set of a cluster, or nil. e may be nil.

@@ -221,11 +221,7 @@ func (c *Catalog) Advance(now time.Time) {
 			dirty.conditions = true
 		}
 	}
-	for id, first := range c.evacuationsSeen {
-		if now.Sub(first) > maxEvacuation {
-			delete(c.evacuationsSeen, id)
-		}
-	}
+	maps.DeleteFunc(c.evacuationsSeen, func(_ objectVersionKey, first time.Time) bool { return now.Sub(first) > maxEvacuation })
 	c.rebuildExisting(dirty)
 }
 

@@ -214,3 +214,11 @@ func (rs *regionRecords) networkOf(region string, st *regionState) string {
 	}
 	return DefaultNetwork
 }
+
+// NetworksOfRegions returns the network of every known region, or nil if there is no topology.
+func (c *Conditions) NetworksOfRegions() map[string]string {
+	if c.Topology == nil {
+		return nil
+	}
+	return c.Topology.Networks
+}

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/federator/federator/internal/wait"
@@ -53,9 +54,7 @@ func (w *Watch) Take() Changes {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	ch := Changes{All: w.all, Conditions: w.cond}
-	for name := range w.pending {
-		ch.Services = append(ch.Services, name)
-	}
+	ch.Services = slices.AppendSeq(ch.Services, maps.Keys(w.pending))
 	w.all, w.cond = false, false
 	w.forgetServices()
 	return ch

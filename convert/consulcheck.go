@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // The limits of a check in a services file, and Consul's default timeout for HTTP, TCP and
@@ -181,8 +183,5 @@ func (r *consulReader) shareCheck(shared *instanceCheck, instances []*instance, 
 
 // portWith returns the name of the instance's port with a number; "" if it has none.
 func (in *instance) portWith(number uint16) string {
-	if i := slices.IndexFunc(in.ports, func(p port) bool { return p.Number == number }); i >= 0 {
-		return in.ports[i].Name
-	}
-	return ""
+	return lists.First(in.ports, func(p port) bool { return p.Number == number }).Name
 }

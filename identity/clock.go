@@ -4,6 +4,8 @@ import (
 	"crypto/x509"
 	"fmt"
 	"time"
+
+	"github.com/federator/federator/internal/wait"
 )
 
 // TimeError reports that a certificate is not valid by this machine's clock. The cause may be a wrong clock on either side.
@@ -54,7 +56,7 @@ func (w window) check(subject string, now time.Time) error {
 func windowOf(certs ...*x509.Certificate) (window, error) {
 	w := window{certs[0].NotBefore, certs[0].NotAfter}
 	for _, c := range certs[1:] {
-		w.from, w.to = later(w.from, c.NotBefore), earlier(w.to, c.NotAfter)
+		w.from, w.to = wait.Latest(w.from, c.NotBefore), earlier(w.to, c.NotAfter)
 	}
 	if w.from.After(w.to) {
 		return w, fmt.Errorf("certificate chain of %q is never valid as a whole", certs[0].Subject.CommonName)

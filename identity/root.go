@@ -154,10 +154,3 @@ func earlier(a, b time.Time) time.Time {
 	}
 	return b
 }
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}

@@ -1,10 +1,10 @@
 package ingress
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Covers reports whether every host of one name is also a host of the other. A name may start with "*.", and is
@@ -25,10 +25,7 @@ func narrowest[T any](values []*T, host string, nameOf func(*T) string) (best *T
 
 // Port returns the port with a number, or nil.
 func (g *Gateway) Port(number uint16) *Port {
-	if i := slices.IndexFunc(g.Ports, func(p *Port) bool { return p.Number == number }); i >= 0 {
-		return g.Ports[i]
-	}
-	return nil
+	return lists.First(g.Ports, func(p *Port) bool { return p.Number == number })
 }
 
 // Listener returns the listener that gets the traffic for a host, or nil.

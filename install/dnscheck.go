@@ -46,7 +46,7 @@ func tryLookup(ctx context.Context, c *laptop.Cluster, pod, zone string) lookup 
 	defer cancel()
 	line := testFrom(ctx, c, pod, "--lookup", zone)
 	if cause, failed := strings.CutPrefix(line, connectiontest.Failed); failed {
-		return lookup{failure: "in pod " + pod + ", " + strings.Map(printableASCII, cause)}
+		return lookup{failure: "in pod " + pod + ", " + brief.ASCII(cause)}
 	}
 	return lookup{resolved: line == connectiontest.Resolved}
 }
@@ -68,7 +68,7 @@ func (f *DNSFacts) lookAtEffect(ctx context.Context, c *laptop.Cluster, replicas
 	for _, name := range f.pods[:min(len(f.pods), maxLogsRead)] {
 		log, _ := c.Core.CoreV1().Pods(metav1.NamespaceSystem).GetLogs(name, options).DoRaw(ctx) // the user may lack the permission
 		if line := clusterdns.Rejection(string(log)); line != "" {
-			f.rejection = "pod " + name + " logs: " + brief.Clip(strings.Map(printableASCII, line), 300, "...")
+			f.rejection = "pod " + name + " logs: " + brief.Clip(brief.ASCII(line), 300, "...")
 			return
 		}
 	}

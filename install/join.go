@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 )
@@ -193,7 +193,7 @@ func (j *Join) invite(ctx context.Context, joining, to *Facts) error {
 	client := pb.NewOperatorClient(agent)
 	token, err := client.CreateToken(ctx, &pb.CreateTokenRequest{
 		Region: joining.Region, Cluster: joining.Cluster, Ttl: durationpb.New(tokenLife),
-		Description: "for federator join --context " + strings.Map(printableASCII, j.Cluster.Context),
+		Description: "for federator join --context " + brief.ASCII(j.Cluster.Context),
 	})
 	if err != nil {
 		return fmt.Errorf("create a join token in %s: %w", j.To.Context, err)
@@ -227,12 +227,4 @@ func (j *Join) invite(ctx context.Context, joining, to *Facts) error {
 func refused(err error) bool {
 	var status apierrors.APIStatus
 	return errors.As(err, &status) && status.Status().Code >= 400 && status.Status().Code < 500
-}
-
-// printableASCII replaces a character outside printable ASCII with "?", in texts that are shown to the user or stored in a token.
-func printableASCII(r rune) rune {
-	if r < ' ' || r > '~' {
-		return '?'
-	}
-	return r
 }

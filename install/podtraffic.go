@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/connectiontest"
 	"github.com/federator/federator/kube/laptop"
@@ -102,7 +103,7 @@ func (j *Join) connectToJoining(ctx context.Context, from Pod, address netip.Add
 // test cannot run, as in the image of an earlier release.
 func dialFrom(ctx context.Context, c *laptop.Cluster, name string, args ...string) string {
 	if cause, failed := strings.CutPrefix(testFrom(ctx, c, name, args...), connectiontest.Failed); failed {
-		return strings.Map(printableASCII, cause)
+		return brief.ASCII(cause)
 	}
 	return ""
 }

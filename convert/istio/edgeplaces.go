@@ -1,6 +1,7 @@
 package istio
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -90,9 +91,7 @@ func (h virtualHost) meets(t term) truth {
 		for _, port := range h.podPorts {
 			result |= truthOf(t.acceptsPort(port))
 		}
-		if result == 0 {
-			result = someMeet
-		}
+		result = cmp.Or(result, someMeet)
 	}
 	for _, con := range t.constraints {
 		if con.key != "hosts" {

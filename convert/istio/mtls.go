@@ -2,6 +2,7 @@ package istio
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -164,9 +165,7 @@ func modeOf(s *service, port corev1.ServicePort, base defaults.Mode, narrow []*p
 	numbers := s.podPorts(port)
 	if numbers == nil { // it may be any
 		numbers = []uint16{0}
-		for number := range p.ports {
-			numbers = append(numbers, number)
-		}
+		numbers = slices.AppendSeq(numbers, maps.Keys(p.ports))
 	}
 	if slices.ContainsFunc(numbers, func(number uint16) bool { return cmp.Or(p.ports[number], p.mode, base) == defaults.Strict }) {
 		return defaults.Strict

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/yamlfile"
 )
 
@@ -93,12 +94,10 @@ func (n *node) entries() []*node {
 // get follows a path of fields. A field whose value is null counts as missing, as it does in Kubernetes.
 func (n *node) get(keys ...string) *node {
 	for _, key := range keys {
-		fields := n.entries()
-		i := slices.IndexFunc(fields, func(field *node) bool { return field.key == key })
-		if i < 0 {
+		n = lists.First(n.entries(), func(field *node) bool { return field.key == key })
+		if n == nil {
 			return nil
 		}
-		n = fields[i]
 		if n.shape == nullShape {
 			n.mark(read)
 			return nil

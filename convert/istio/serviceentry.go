@@ -190,11 +190,10 @@ func (c *conversion) externalRule(vs *virtualService, host string, p entryPort, 
 	if spec.Via = vs.egressGateway(); spec.Via != "" {
 		c.warn(vs.source.root, `its calls fail until you create the EgressGateway %s with "federator apply"; `+
 			"of its rules, only the port, the timeout and the retries toward the host are converted", spec.Via)
-		i := slices.IndexFunc(vs.http, func(r *httpRule) bool { return leadsThere(r.destinations) })
-		if i >= 0 && p.protocol == external.HTTP {
-			return vs.http[i]
+		if p.protocol != external.HTTP {
+			return nil
 		}
-		return nil
+		return lists.First(vs.http, func(r *httpRule) bool { return leadsThere(r.destinations) })
 	}
 	vs.isServed = true
 	if p.protocol != external.HTTP {

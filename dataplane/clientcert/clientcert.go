@@ -13,7 +13,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -24,6 +23,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/dataplane/envoyprocess"
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/internal/textfile"
 	"github.com/federator/federator/internal/wait"
@@ -120,14 +120,11 @@ func normalize(chain, key []byte) (plainChain, plainKey []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, der := range pair.Certificate {
-		plainChain = append(plainChain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-	}
 	if err := checkKeyType(pair.PrivateKey); err != nil {
 		return nil, nil, err
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
-	return plainChain, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
+	return identity.PEM(pair.Certificate...), identity.KeyPEM(der), err
 }
 
 // checkKeyType refuses the keys that Envoy would reject.

@@ -63,7 +63,6 @@ type polyline struct {
 type mark struct {
 	X            float64
 	Label, Class string
-	Anchor       string
 }
 
 // axis maps the times between from and to onto the width of a chart. Its labels count from zero, the start of the drill.
@@ -199,14 +198,9 @@ func (c *chart) addArea(class, name string, xs, below, above []float64) {
 // markTimes draws the start, the objective and the end.
 func (c *chart) markTimes(r *Report, a axis) {
 	add := func(t time.Time, label, class string) {
-		if t.IsZero() {
-			return
+		if !t.IsZero() {
+			c.Marks = append(c.Marks, mark{X: a.x(t), Label: label, Class: class})
 		}
-		m := mark{X: a.x(t), Label: label, Class: class, Anchor: "start"}
-		if m.X > c.Right-120 { // the label would not fit to the right of the line
-			m.Anchor = "end"
-		}
-		c.Marks = append(c.Marks, m)
 	}
 	add(r.Begun, "", "moment")
 	if r.hasObjective() {

@@ -7,6 +7,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // departure returns what the region has seen of the real traffic. It is empty if the region has not said.
@@ -22,12 +23,7 @@ func (r *RegionReport) stayed() []string {
 	return printable(slices.Concat(brief.Most(r.departure().Stayed, 10), r.departure().Advice))
 }
 
-func printable(texts []string) (out []string) {
-	for _, text := range texts {
-		out = append(out, stripControls(text))
-	}
-	return out
-}
+func printable(texts []string) []string { return lists.Map(texts, stripControls) }
 
 // unknownDeparture returns why it is unknown whether the real traffic left, one sentence each. A drill that only earlier releases
 // have run keeps the verdict that those gave it.

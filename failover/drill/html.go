@@ -152,24 +152,16 @@ func (r *Report) sanitized() *Report {
 	out := *r
 	out.Reason, out.Actor = stripControls(r.Reason), stripControls(r.Actor)
 	out.Detail, out.Scope = stripControls(r.Detail), stripControls(r.Scope)
-	out.Why = stripAllControls(r.Why)
+	out.Why = printable(r.Why)
 	out.Regions, out.Events = slices.Clone(r.Regions), slices.Clone(r.Events)
 	for i := range out.Regions {
 		region := &out.Regions[i]
-		region.Reason, region.Why = stripControls(region.Reason), stripAllControls(region.Why)
+		region.Reason, region.Why = stripControls(region.Reason), printable(region.Why)
 	}
 	for i := range out.Events {
 		out.Events[i].What = stripControls(out.Events[i].What)
 	}
 	return &out
-}
-
-func stripAllControls(texts []string) []string {
-	var out []string
-	for _, s := range texts {
-		out = append(out, stripControls(s))
-	}
-	return out
 }
 
 // ObjectiveWords says what the objective asks for.

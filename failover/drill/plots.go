@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // This file turns the samples of a [Report] into the charts of its HTML page. Each region's samples are consecutive buckets of
@@ -167,20 +168,12 @@ func (r *Report) answersChart(region *RegionReport, a axis, classes map[string]s
 		for i := range xs {
 			above[i] = below[i] + shares[name][i]
 		}
-		c.addArea(classes[name], name, xs, mapped(below, s.y), mapped(above, s.y))
+		c.addArea(classes[name], name, xs, lists.Map(below, s.y), lists.Map(above, s.y))
 		below = above
 	}
 	c.addTooltips(region.Samples, a, func(from, to int) (string, bool) { return describeBuckets(region.Samples, from, to, names) })
 	c.markTimes(r, a)
 	return c
-}
-
-func mapped(list []float64, f func(float64) float64) []float64 {
-	out := make([]float64, len(list))
-	for i, v := range list {
-		out[i] = f(v)
-	}
-	return out
 }
 
 // shares returns the middle of each bucket, and each region's percentage of its answers.

@@ -284,10 +284,7 @@ func (s *Service) stop(ctx context.Context, scope catalog.Scope) error {
 
 // notEvacuated returns the error for a scope that has no evacuation of an operator.
 func (s *Service) notEvacuated(scope catalog.Scope) error {
-	var others []string
-	for region := range s.Catalog.Conditions().Evacuations {
-		others = append(others, region)
-	}
+	others := slices.Collect(maps.Keys(s.Catalog.Conditions().Evacuations))
 	for _, e := range s.Catalog.ScopedEvacuations() {
 		if e.FromCluster() && e.Scope == scope {
 			cluster, name, _ := strings.Cut(e.Object.Name, "/")

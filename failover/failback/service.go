@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/internal/api/evacuationpb"
+	"github.com/federator/federator/internal/wait"
 )
 
 // maxNamed limits the services that one [evacuationpb.Hold] names.
@@ -110,7 +111,7 @@ func summarize(services []*catalog.Service, cond *catalog.Conditions, accept fun
 					g.clients[region] = true
 				}
 			}
-			g.failed, g.until = latest(g.failed, h.Failed), latest(g.until, h.Until)
+			g.failed, g.until = wait.Latest(g.failed, h.Failed), wait.Latest(g.until, h.Until)
 		}
 	}
 	var out []*evacuationpb.Hold
@@ -130,11 +131,4 @@ func summarize(services []*catalog.Service, cond *catalog.Conditions, accept fun
 		return cmp.Or(cmp.Compare(a.Locality, b.Locality), cmp.Compare(a.State, b.State))
 	})
 	return out
-}
-
-func latest(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

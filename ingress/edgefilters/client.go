@@ -61,7 +61,7 @@ const (
 func InternalHeaders() []string { return []string{clientHeader, listsHeader} }
 
 // Listener makes a listener expect the PROXY protocol if the Gateway's policy says so. It must have its filter chains.
-func Listener(g *ingress.Gateway, _ *ingress.Port, l *listenerv3.Listener) {
+func Listener(g *ingress.Gateway, l *listenerv3.Listener) {
 	if !g.Edge.ProxyProtocol {
 		return
 	}

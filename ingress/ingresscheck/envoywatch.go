@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -101,9 +102,7 @@ func (w *EnvoyWatch) observe(
 			known[p.Gateway] = sighting{patience: reconnectWithin}
 		}
 	}
-	for name, s := range w.sightings {
-		known[name] = s
-	}
+	maps.Copy(known, w.sightings)
 	connected := map[traffic.Name]bool{}
 	for _, e := range envoys {
 		known[e.Gateway] = sighting{last: e.Status.Addr(), patience: lostAfter}

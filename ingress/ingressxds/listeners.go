@@ -77,7 +77,7 @@ func (b *build) addPort(port *ingress.Port) {
 	if manager != nil {
 		l.FilterChains = append(l.FilterChains, b.proxyChains(port)...)
 	}
-	edgefilters.Listener(b.gateway, port, l)
+	edgefilters.Listener(b.gateway, l)
 	r := translate.Encode(l.GetName(), l)
 	r.Tables = tables
 	// A ListenerSet may name a port that another program uses.

@@ -225,11 +225,3 @@ func (e *Edit) Apply(ctx context.Context, c dynamic.Interface, fieldManager stri
 func sameZone(written, zone string) bool {
 	return strings.EqualFold(strings.TrimSuffix(written, "."), zone)
 }
-
-func texts(addresses []netip.Addr) []string {
-	var out []string
-	for _, a := range addresses {
-		out = append(out, a.String())
-	}
-	return out
-}

@@ -206,9 +206,7 @@ func zoneOf(key string) string {
 	if _, err := netip.ParsePrefix(key); err == nil {
 		return key // a network stands for its reverse zone
 	}
-	if i := strings.LastIndexByte(key, ':'); i >= 0 {
-		key = key[:i]
-	}
+	key, _, _ = strings.CutLast(key, ":")
 	return strings.TrimSuffix(strings.ToLower(key), ".")
 }
 

@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // KubeDNS is the DNS server of GKE. NodeLocal DNSCache reads the same stub domains.
@@ -62,7 +64,7 @@ func (s stubDomains) set(text string, rule Stub) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	domains[rule.Zone] = texts(rule.To)
+	domains[rule.Zone] = lists.Strings(rule.To)
 	return s.print(domains)
 }
 

@@ -7,6 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // OpenShift is the DNS operator, which writes the Corefile from its object.
@@ -66,7 +68,7 @@ func (o operatorServers) set(text string, rule Stub) (string, error) {
 	return o.print(append(servers, map[string]any{
 		"name":          "federator",
 		"zones":         []string{rule.Zone},
-		"forwardPlugin": map[string]any{"upstreams": texts(rule.To)},
+		"forwardPlugin": map[string]any{"upstreams": lists.Strings(rule.To)},
 	}))
 }
 

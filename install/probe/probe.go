@@ -173,12 +173,7 @@ func contexts(clusters []*cluster) string {
 // printable returns an error as one line without control characters, because it may quote a pod's output.
 func printable(err error) string {
 	line := strings.Join(strings.Fields(err.Error()), " ")
-	return brief.Clip(strings.Map(func(r rune) rune {
-		if r < ' ' || r > '~' {
-			return '?'
-		}
-		return r
-	}, line), 1000, "...")
+	return brief.Clip(brief.ASCII(line), 1000, "...")
 }
 
 const retryInterval = 500 * time.Millisecond

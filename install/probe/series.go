@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,9 +48,7 @@ func series(attempt func() error) error {
 			if err != nil {
 				failed++
 			}
-			if first == nil {
-				first = err
-			}
+			first = cmp.Or(first, err)
 			return nil
 		})
 	}

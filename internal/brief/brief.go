@@ -80,6 +80,16 @@ func Clip(text string, most int, mark string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
+// ASCII replaces each character outside printable ASCII with "?".
+func ASCII(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return '?'
+		}
+		return r
+	}, text)
+}
+
 // Prefix returns at most the given number of bytes of text, and never cuts a character. Unlike [Clip],
 // it keeps invalid bytes. The Raft state machine stores its results, so they must never change.
 func Prefix(text string, most int) string {

@@ -41,6 +41,14 @@ func Wake(c chan<- struct{}) {
 	}
 }
 
+// Latest returns the later of two times.
+func Latest(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
 // Earliest returns the earlier of two deadlines. The zero time stands for never.
 func Earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {

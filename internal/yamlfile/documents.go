@@ -31,8 +31,6 @@ type Form[T any] struct {
 	// reported at that field; the path begins with "name" or with a field of the spec. Other errors
 	// are reported at the start of the document, and only if the whole document could be parsed.
 	Validate func(name string, spec T) []error
-	// Required are the fields of the spec that a file has to give.
-	Required []string
 }
 
 // Named is one document of a file.
@@ -107,14 +105,7 @@ func (f *file[T]) document(root *yaml.Node) {
 	found := r.Fields(root, "", []Field{
 		Required("kind", func(n *yaml.Node, at string) { kind = r.Text(n, at) }),
 		Required("name", func(n *yaml.Node, at string) { d.Name = r.Text(n, at) }),
-		Required("spec", func(n *yaml.Node, at string) {
-			r.decode(n, reflect.ValueOf(&d.Spec).Elem(), at)
-			for _, field := range f.form.Required {
-				if n.Kind == yaml.MappingNode && r.values[n][field] == nil {
-					r.Fail(n, "%s.%s: expected a value, found none", at, field)
-				}
-			}
-		}),
+		Required("spec", func(n *yaml.Node, at string) { r.decode(n, reflect.ValueOf(&d.Spec).Elem(), at) }),
 	})
 	if n := found["kind"]; n != nil && kind != f.form.Kind && !r.broken[n] {
 		r.Fail(n, "kind: expected %q, found %q", f.form.Kind, Clip(kind))
@@ -156,8 +147,7 @@ func (f *file[T]) validate(r *Reader, root *yaml.Node, found map[string]*yaml.No
 	}
 	for _, err := range f.form.Validate(d.Name, d.Spec) {
 		at := root
-		var wrong located
-		if errors.As(err, &wrong) {
+		if wrong, ok := errors.AsType[located](err); ok {
 			if path := wrong.FieldPath(); path[0] == "name" {
 				at = found["name"]
 			} else if at = found["spec"]; at != nil {

@@ -1,6 +1,7 @@
 package yamlfile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -295,10 +296,7 @@ func plain(s string) string {
 func below(at, key string) string { return strings.TrimPrefix(at+"."+key, ".") }
 
 func place(at string) string {
-	if at == "" {
-		return "document"
-	}
-	return at
+	return cmp.Or(at, "document")
 }
 
 // Integer reads a [WholeNumber] from low to high.

@@ -37,7 +37,7 @@ func (e pathError) FieldPath() []string { return e.path }
 
 func parse(data string, wrong ...error) ([]Named[recipe], error) {
 	return Documents([]byte(data), Form[recipe]{
-		Kind: "Recipe", One: "recipe", Many: "recipes", Required: []string{"title"},
+		Kind: "Recipe", One: "recipe", Many: "recipes",
 		Validate: func(string, recipe) []error { return wrong },
 	})
 }
@@ -90,9 +90,6 @@ func TestEachMistakeSaysWhereWhatWasExpectedAndWhatWasFound(t *testing.T) {
 		if _, err := parse(head + tt.spec); err == nil || err.Error() != tt.want {
 			t.Errorf("%s:\nexpected %s\nfound    %v", tt.spec, tt.want, err)
 		}
-	}
-	if _, err := parse("kind: Recipe\nname: cake\nspec: {vegan: true}"); err == nil || err.Error() != "line 3: spec.title: expected a value, found none" {
-		t.Errorf("expected the missing title to be named, found %v", err)
 	}
 }
 

@@ -28,9 +28,7 @@ const (
 )
 
 // The reasons of a [Verdict] besides those of the Multi-Cluster Services API.
-const (
-	ReasonTooManyPorts = "TooManyPorts"
-)
+const ReasonTooManyPorts = "TooManyPorts"
 
 // Whole is the message of a [Verdict] on an export from which nothing was omitted.
 const Whole = "the Service is exported"

@@ -158,15 +158,12 @@ func New(o Options) (*Source, error) {
 }
 
 func indexSlice(object any) ([]string, error) {
-	slice, ok := object.(*discoveryv1.EndpointSlice)
-	if !ok {
-		return nil, nil
+	if slice, ok := object.(*discoveryv1.EndpointSlice); ok {
+		if name, ok := serviceOf(slice); ok {
+			return []string{name.String()}, nil
+		}
 	}
-	name, ok := serviceOf(slice)
-	if !ok {
-		return nil, nil
-	}
-	return []string{name.String()}, nil
+	return nil, nil
 }
 
 // Verdict returns the verdict on a service's ServiceExport, or false if there is none.

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 // Exposure is how replicas outside the cluster reach a pod.
@@ -57,14 +58,8 @@ type Pod struct {
 }
 
 func (p *Pod) pause(ctx context.Context) error {
-	t := time.NewTimer(cmp.Or(p.Every, 2*time.Second))
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
+	wait.For(ctx, cmp.Or(p.Every, 2*time.Second))
+	return ctx.Err()
 }
 
 // Zone returns the zone of the pod's node. It returns "" if the zone is missing or is not a valid DNS label.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/ownconn"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/mesh/sockets"
 )
 
@@ -154,9 +155,7 @@ func (p *peer) use(at, opened time.Time) {
 	case gap > -sameMoment && opened.After(p.opened):
 		p.opened = opened
 	}
-	if at.After(p.used) {
-		p.used = at
-	}
+	p.used = wait.Latest(p.used, at)
 }
 
 func (p *peer) pause() time.Duration { return slices.Max(p.pauses[:]) }

@@ -3,6 +3,7 @@ package eastwest
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"sync"
@@ -208,11 +209,7 @@ func (m *Monitor) publish() {
 }
 
 func (m *Monitor) notePaths(t *catalog.Topology) {
-	for region := range m.paths {
-		if !t.Remote(region) {
-			delete(m.paths, region)
-		}
-	}
+	maps.DeleteFunc(m.paths, func(region string, _ pathChange) bool { return !t.Remote(region) })
 	if t == nil {
 		return
 	}

@@ -1,6 +1,7 @@
 package eastwest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -186,9 +187,7 @@ func (m *Monitor) rtts(regions ...string) (rtts []time.Duration) {
 			continue
 		}
 		rtt := cond.RTT[region]
-		if rtt == 0 {
-			rtt = cond.Distances[cond.Region][region]
-		}
+		rtt = cmp.Or(rtt, cond.Distances[cond.Region][region])
 		rtts = append(rtts, rtt)
 	}
 	return rtts

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/internal/lists"
 )
 
 // NoAccount is the name of no service account. It is the only server of a Service without endpoints, so that
@@ -215,8 +216,5 @@ func (c *Catalog) IPv4Of(address netip.Addr) netip.Addr {
 			addresses = s.Addresses
 		}
 	}
-	if i := slices.IndexFunc(addresses, netip.Addr.Is4); i >= 0 {
-		return addresses[i]
-	}
-	return netip.Addr{}
+	return lists.First(addresses, netip.Addr.Is4)
 }

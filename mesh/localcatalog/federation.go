@@ -67,7 +67,7 @@ func (c *Catalog) follow(changed catalog.Changes) {
 		c.policies.federated, c.stale.conditions = now, true
 		c.ranges.setClientNetworks(now.Networks)
 		c.readAdminObjects()
-		changed.All = changed.All || !maps.Equal(networksOf(before), networksOf(now))
+		changed.All = changed.All || !maps.Equal(before.NetworksOfRegions(), now.NetworksOfRegions())
 	}
 	if changed.All {
 		changed.Services = c.federatedNames()
@@ -76,13 +76,6 @@ func (c *Catalog) follow(changed catalog.Changes) {
 		c.followService(name)
 	}
 	c.followPeers(changed)
-}
-
-func networksOf(cond *catalog.Conditions) map[string]string {
-	if cond.Topology == nil {
-		return nil
-	}
-	return cond.Topology.Networks
 }
 
 // federatedNames returns the federated services, and those that the catalog may still remember.

@@ -95,7 +95,7 @@ func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
 		if before.Defaults != now.Defaults {
 			c.defaults = egress.NewDefaults(now.Defaults)
 		}
-		changed.All = changed.All || !maps.Equal(networksOf(before), networksOf(now))
+		changed.All = changed.All || !maps.Equal(before.NetworksOfRegions(), now.NetworksOfRegions())
 		out.Egress = c.egress.read(c.federation.Objects())
 	}
 	if changed.All {
@@ -123,13 +123,6 @@ func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
 		out.Pods = append(out.Pods, sidecar.EveryMachine())
 	}
 	return out
-}
-
-func networksOf(cond *catalog.Conditions) map[string]string {
-	if cond.Topology == nil {
-		return nil
-	}
-	return cond.Topology.Networks
 }
 
 // Resolve returns the virtual address of a service for the sidecar with a key. It is invalid if the service has none.

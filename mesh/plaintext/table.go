@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -127,9 +128,7 @@ func (p *portCallers) dropOldest() {
 		}
 	}
 	delete(p.callers, oldest.Source)
-	if oldest.LastSeen.After(p.unlisted) {
-		p.unlisted = oldest.LastSeen
-	}
+	p.unlisted = wait.Latest(p.unlisted, oldest.LastSeen)
 }
 
 // sweep forgets what is older than [Retention].

@@ -1,6 +1,10 @@
 package health
 
-import "github.com/federator/federator/internal/api/pb"
+import (
+	"cmp"
+
+	"github.com/federator/federator/internal/api/pb"
+)
 
 // Label returns the text by which [pb.Problem.CausedBy] refers to a problem.
 func Label(p *pb.Problem) string { return p.GetSubject() + " (" + p.GetCode() + ")" }
@@ -24,9 +28,7 @@ func ByCause(problems []*pb.Problem) []Group {
 	places := map[*pb.Problem]int{}
 	for _, p := range problems {
 		cause := causes[p.GetCausedBy()]
-		if cause == nil {
-			cause = p
-		}
+		cause = cmp.Or(cause, p)
 		at, placed := places[cause]
 		if !placed {
 			at = len(groups)

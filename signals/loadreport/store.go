@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 )
 
 // The limits of a store. A series holds the counts of one [Key], and takes at most about 9 KiB.
@@ -204,9 +205,7 @@ const ReconnectWithin = 5 * time.Minute
 func (s *Store) Interrupt(at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if at.After(s.interrupted) {
-		s.interrupted = at
-	}
+	s.interrupted = wait.Latest(s.interrupted, at)
 }
 
 // Restarted reports whether the store lacks reports from before its start, given when the region was founded.

@@ -93,11 +93,5 @@ func oneOf(rules []string) string {
 
 // Printable returns a copy of a rule that a [signals.Key] can have.
 func Printable(rule string) string {
-	ascii := func(r rune) rune {
-		if r < ' ' || r > '~' {
-			return '?'
-		}
-		return r
-	}
-	return strings.Clone(brief.Clip(strings.Map(ascii, rule), signals.MaxRuleBytes, "..."))
+	return strings.Clone(brief.Clip(brief.ASCII(rule), signals.MaxRuleBytes, "..."))
 }

@@ -72,9 +72,7 @@ func (m *reading) readUnknown(name string, counter *metric) bool {
 	if !ok || n == 0 {
 		return ok
 	}
-	if at := strings.LastIndex(name, reasonInfix); at >= 0 {
-		name = name[:at]
-	}
+	name, _, _ = strings.CutLast(name, reasonInfix)
 	if host, found := strings.CutPrefix(name, ir.UnknownHostPrefix); found {
 		row := m.unknownHost(host)
 		row.Status4xx += n

@@ -1,6 +1,7 @@
 package lookups
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -89,9 +90,7 @@ func (x *Service) ofReplica(r *lookupspb.CollectRequest) *Summary {
 	x.Counter.Advance(now)
 	s := newSummary(now.Sub(x.Started))
 	for _, row := range x.Counter.Rows(now) {
-		if row.Client.Region == "" {
-			row.Client.Region = x.Members.Self.Region
-		}
+		row.Client.Region = cmp.Or(row.Client.Region, x.Members.Self.Region)
 		isRest := row.Name == "" && row.Service == catalog.ServiceName{}
 		if isRest && row.Counts[counter.Answered] > 0 {
 			s.Gaps[row.Client.Region] = "replica " + x.Members.Self.Name + " cannot count so many services apart"

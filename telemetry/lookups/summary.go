@@ -70,12 +70,8 @@ func (s *Summary) add(row counter.Row) {
 	known := s.Rows[row.Key]
 	row.Counts.Add(known.Counts)
 	row.FirstFailure = wait.Earliest(row.FirstFailure, known.FirstFailure)
-	if known.LastFailure.After(row.LastFailure) {
-		row.LastFailure = known.LastFailure
-	}
-	if known.Last.After(row.Last) {
-		row.Last = known.Last
-	}
+	row.LastFailure = wait.Latest(row.LastFailure, known.LastFailure)
+	row.Last = wait.Latest(row.Last, known.Last)
 	s.Rows[row.Key] = row
 }
 

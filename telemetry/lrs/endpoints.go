@@ -7,6 +7,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/telemetry/endpointload"
 	"github.com/federator/federator/xds/ir"
 )
@@ -38,10 +39,7 @@ func (s *Server) countEndpoints(c *reporter, ports tcpPorts, clusters []*endpoin
 		}
 	}
 	if wanted := now.Before(c.byEndpointUntil); c.byEndpoint.Swap(wanted) != wanted {
-		select {
-		case c.detailChanged <- struct{}{}:
-		default:
-		}
+		wait.Wake(c.detailChanged)
 	}
 	return entries
 }

@@ -130,10 +130,7 @@ func (o *Config) port(written string) (catalog.Port, bool) {
 }
 
 func (o *Config) first(is func(catalog.Port) bool) (catalog.Port, bool) {
-	if i := slices.IndexFunc(o.Ports, is); i >= 0 {
-		return o.Ports[i], true
-	}
-	return catalog.Port{}, false
+	return lists.Find(o.Ports, is)
 }
 
 // defaultPort is where a client goes that names no port and speaks a protocol.

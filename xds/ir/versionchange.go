@@ -54,9 +54,7 @@ func joiningVersions(in locality.Input, previous *Service, now time.Time) (joini
 		if joining[name] = previous.joining[name]; joining[name].IsZero() {
 			joining[name] = now.Add(ServerLead)
 		}
-		if joining[name].After(until) {
-			until = joining[name]
-		}
+		until = wait.Latest(until, joining[name])
 	}
 	return joining, until
 }

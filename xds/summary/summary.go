@@ -2,6 +2,7 @@ package summary
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -120,9 +121,7 @@ func summarizeRoutes(config *routev3.RouteConfiguration) string {
 		for _, route := range host.GetRoutes() {
 			var rules rbacfilterv3.RBACPerRoute
 			_ = route.GetTypedPerFilterConfig()[translate.CallersFilter].UnmarshalTo(&rules) // most routes have none
-			for id := range rules.GetRbac().GetRules().GetPolicies() {
-				callers = append(callers, id)
-			}
+			callers = slices.AppendSeq(callers, maps.Keys(rules.GetRbac().GetRules().GetPolicies()))
 		}
 	}
 	slices.Sort(callers)

@@ -11,6 +11,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // This file validates Gateways, ListenerSets and BackendTLSPolicies. The counts are those of the CRDs.
@@ -26,7 +27,7 @@ const (
 
 // Listeners converts the listeners of a ListenerSet, which have the fields of a Gateway's.
 func Listeners(entries []gateway.ListenerEntry) []gateway.Listener {
-	return each(entries, func(e gateway.ListenerEntry) gateway.Listener { return gateway.Listener(e) })
+	return lists.Map(entries, func(e gateway.ListenerEntry) gateway.Listener { return gateway.Listener(e) })
 }
 
 // ValidateGateway returns everything that is wrong with the spec of a Gateway in a file.

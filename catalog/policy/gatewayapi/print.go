@@ -9,6 +9,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // optional returns nil for the zero value.
@@ -20,17 +21,11 @@ func optional[T comparable](value T) *T {
 	return &value
 }
 
-// each converts the entries of a list. It returns nil for an empty one.
-func each[From, To any](list []From, convert func(From) To) (out []To) {
-	for _, entry := range list {
-		out = append(out, convert(entry))
-	}
-	return out
+func texts[T ~string](list []T) []string {
+	return lists.Map(list, func(t T) string { return string(t) })
 }
 
-func texts[T ~string](list []T) []string { return each(list, func(t T) string { return string(t) }) }
-
-func typed[T ~string](list []string) []T { return each(list, func(s string) T { return T(s) }) }
+func typed[T ~string](list []string) []T { return lists.Map(list, func(s string) T { return T(s) }) }
 
 // printer converts the stored routes of a namespace back. It leaves out most defaults.
 type printer struct{ namespace string }
@@ -41,10 +36,10 @@ func HTTPRouteSpec(namespace string, route *traffic.Route) gateway.HTTPRouteSpec
 	return gateway.HTTPRouteSpec{
 		CommonRouteSpec: gateway.CommonRouteSpec{ParentRefs: ParentRefs(namespace, route)},
 		Hostnames:       typed[gateway.Hostname](route.Hostnames),
-		Rules: each(route.Rules, func(r traffic.RouteRule) gateway.HTTPRouteRule {
+		Rules: lists.Map(route.Rules, func(r traffic.RouteRule) gateway.HTTPRouteRule {
 			rule := gateway.HTTPRouteRule{
-				Name: optional(gateway.SectionName(r.Name)), Matches: each(r.Matches, printHTTPMatch), Filters: p.filters(r.Filters),
-				BackendRefs: each(r.Backends, func(b traffic.Backend) gateway.HTTPBackendRef {
+				Name: optional(gateway.SectionName(r.Name)), Matches: lists.Map(r.Matches, printHTTPMatch), Filters: p.filters(r.Filters),
+				BackendRefs: lists.Map(r.Backends, func(b traffic.Backend) gateway.HTTPBackendRef {
 					return gateway.HTTPBackendRef{BackendRef: p.backend(b), Filters: p.filters(b.Filters)}
 				}),
 			}
@@ -94,10 +89,10 @@ func GRPCRouteSpec(namespace string, route *traffic.Route) gateway.GRPCRouteSpec
 	return gateway.GRPCRouteSpec{
 		CommonRouteSpec: gateway.CommonRouteSpec{ParentRefs: ParentRefs(namespace, route)},
 		Hostnames:       typed[gateway.Hostname](route.Hostnames),
-		Rules: each(route.Rules, func(r traffic.RouteRule) gateway.GRPCRouteRule {
+		Rules: lists.Map(route.Rules, func(r traffic.RouteRule) gateway.GRPCRouteRule {
 			return gateway.GRPCRouteRule{
-				Name: optional(gateway.SectionName(r.Name)), Matches: each(r.Matches, printGRPCMatch), Filters: p.grpcFilters(r.Filters),
-				BackendRefs: each(r.Backends, func(b traffic.Backend) gateway.GRPCBackendRef {
+				Name: optional(gateway.SectionName(r.Name)), Matches: lists.Map(r.Matches, printGRPCMatch), Filters: p.grpcFilters(r.Filters),
+				BackendRefs: lists.Map(r.Backends, func(b traffic.Backend) gateway.GRPCBackendRef {
 					return gateway.GRPCBackendRef{BackendRef: p.backend(b), Filters: p.grpcFilters(b.Filters)}
 				}),
 			}
@@ -108,10 +103,10 @@ func GRPCRouteSpec(namespace string, route *traffic.Route) gateway.GRPCRouteSpec
 // ReferenceGrantSpec returns a spec that [ReferenceGrant] converts to the given grant.
 func ReferenceGrantSpec(grant *traffic.Grant) gateway.ReferenceGrantSpec {
 	return gateway.ReferenceGrantSpec{
-		From: each(grant.From, func(f traffic.GrantFrom) gateway.ReferenceGrantFrom {
+		From: lists.Map(grant.From, func(f traffic.GrantFrom) gateway.ReferenceGrantFrom {
 			return gateway.ReferenceGrantFrom{Group: groupOf(f.Kind), Kind: gateway.Kind(f.Kind), Namespace: gateway.Namespace(f.Namespace)}
 		}),
-		To: each(grant.To, func(t traffic.GrantTo) gateway.ReferenceGrantTo {
+		To: lists.Map(grant.To, func(t traffic.GrantTo) gateway.ReferenceGrantTo {
 			group, kind := groupAndKind(t.Import)
 			return gateway.ReferenceGrantTo{Group: group, Kind: cmp.Or(gateway.Kind(t.Kind), kind), Name: optional(gateway.ObjectName(t.Name))}
 		}),
@@ -144,7 +139,7 @@ func (p printer) otherNamespace(service traffic.Name) *gateway.Namespace {
 // ParentRefs returns the parents of a stored route in a namespace.
 func ParentRefs(namespace string, route *traffic.Route) []gateway.ParentReference {
 	p := printer{namespace}
-	return append(each(route.Parents, p.parent), each(route.Gateways, p.gatewayParent)...)
+	return append(lists.Map(route.Parents, p.parent), lists.Map(route.Gateways, p.gatewayParent)...)
 }
 
 func (p printer) gatewayParent(parent traffic.GatewayParent) gateway.ParentReference {
@@ -206,10 +201,10 @@ func regexType[T ~string](isRegex bool) *T {
 func printHTTPMatch(m traffic.Match) gateway.HTTPRouteMatch {
 	out := gateway.HTTPRouteMatch{
 		Method: optional(gateway.HTTPMethod(m.Method)),
-		Headers: each(m.Headers, func(h traffic.ValueMatch) gateway.HTTPHeaderMatch {
+		Headers: lists.Map(m.Headers, func(h traffic.ValueMatch) gateway.HTTPHeaderMatch {
 			return gateway.HTTPHeaderMatch{Type: regexType[gateway.HeaderMatchType](h.Regex), Name: gateway.HTTPHeaderName(h.Name), Value: h.Value}
 		}),
-		QueryParams: each(m.Query, func(q traffic.ValueMatch) gateway.HTTPQueryParamMatch {
+		QueryParams: lists.Map(m.Query, func(q traffic.ValueMatch) gateway.HTTPQueryParamMatch {
 			return gateway.HTTPQueryParamMatch{Type: regexType[gateway.QueryParamMatchType](q.Regex), Name: gateway.HTTPHeaderName(q.Name), Value: q.Value}
 		}),
 	}
@@ -223,7 +218,7 @@ func printHTTPMatch(m traffic.Match) gateway.HTTPRouteMatch {
 }
 
 func printGRPCMatch(m traffic.Match) gateway.GRPCRouteMatch {
-	out := gateway.GRPCRouteMatch{Headers: each(m.Headers, func(h traffic.ValueMatch) gateway.GRPCHeaderMatch {
+	out := gateway.GRPCRouteMatch{Headers: lists.Map(m.Headers, func(h traffic.ValueMatch) gateway.GRPCHeaderMatch {
 		return gateway.GRPCHeaderMatch{Type: regexType[gateway.GRPCHeaderMatchType](h.Regex), Name: gateway.GRPCHeaderName(h.Name), Value: h.Value}
 	})}
 	if m.GRPCService != "" || m.GRPCMethod != "" {
@@ -263,7 +258,7 @@ func (p printer) filters(f traffic.Filters) (out []gateway.HTTPRouteFilter) {
 }
 
 func (p printer) grpcFilters(filters traffic.Filters) []gateway.GRPCRouteFilter {
-	return each(p.filters(filters), func(f gateway.HTTPRouteFilter) gateway.GRPCRouteFilter {
+	return lists.Map(p.filters(filters), func(f gateway.HTTPRouteFilter) gateway.GRPCRouteFilter {
 		return gateway.GRPCRouteFilter{
 			Type: gateway.GRPCRouteFilterType(f.Type), RequestHeaderModifier: f.RequestHeaderModifier,
 			ResponseHeaderModifier: f.ResponseHeaderModifier, RequestMirror: f.RequestMirror,
@@ -275,7 +270,7 @@ func printHeaderChanges(h *traffic.HeaderChanges) *gateway.HTTPHeaderFilter {
 	header := func(h traffic.Header) gateway.HTTPHeader {
 		return gateway.HTTPHeader{Name: gateway.HTTPHeaderName(h.Name), Value: h.Value}
 	}
-	return &gateway.HTTPHeaderFilter{Set: each(h.Set, header), Add: each(h.Add, header), Remove: h.Remove}
+	return &gateway.HTTPHeaderFilter{Set: lists.Map(h.Set, header), Add: lists.Map(h.Add, header), Remove: h.Remove}
 }
 
 func printPath(r *traffic.Rewrite) *gateway.HTTPPathModifier {
@@ -290,7 +285,7 @@ func printPath(r *traffic.Rewrite) *gateway.HTTPPathModifier {
 
 func printRetry(r *traffic.Retry) *gateway.HTTPRouteRetry {
 	out := &gateway.HTTPRouteRetry{
-		Codes:   each(r.Codes, func(code uint32) gateway.HTTPRouteRetryStatusCode { return gateway.HTTPRouteRetryStatusCode(code) }),
+		Codes:   lists.Map(r.Codes, func(code uint32) gateway.HTTPRouteRetryStatusCode { return gateway.HTTPRouteRetryStatusCode(code) }),
 		Backoff: printDuration(r.Backoff),
 	}
 	if r.Codes != nil && out.Codes == nil {

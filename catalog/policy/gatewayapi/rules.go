@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"cmp"
 	"math"
 	"regexp"
 	"slices"
@@ -154,10 +155,7 @@ func withoutAnchors(expression string) string {
 	if !strings.HasSuffix(inner, `\$`) {
 		inner = strings.TrimSuffix(inner, "$")
 	}
-	if inner == "" {
-		return expression
-	}
-	return inner
+	return cmp.Or(inner, expression)
 }
 
 func (c *converter) isRegex(at string, matchType *string) bool {

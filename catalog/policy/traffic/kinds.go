@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // Category says what the objects of a kind do.
@@ -68,10 +70,7 @@ func DecoderOf[T any](d Decoder, validate func(*T, time.Time) []error, assign fu
 
 // Decoder returns nil if [Merge] does not read the kind.
 func (k Kind) Decoder() *Decoder {
-	if i := slices.IndexFunc(Decoders, func(d *Decoder) bool { return d.Kind == k }); i >= 0 {
-		return Decoders[i]
-	}
-	return nil
+	return lists.First(Decoders, func(d *Decoder) bool { return d.Kind == k })
 }
 
 // Is reports whether [Merge] reads the kind with the category.

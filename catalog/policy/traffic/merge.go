@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // MaxRules limits the matches of all routes on one port of a service. Routes that would exceed it
@@ -29,11 +31,7 @@ type Service struct {
 }
 
 func (s *Service) port(number uint16) (Port, bool) {
-	i := slices.IndexFunc(s.Ports, func(p Port) bool { return p.Number == number })
-	if i < 0 {
-		return Port{}, false
-	}
-	return s.Ports[i], true
+	return lists.Find(s.Ports, func(p Port) bool { return p.Number == number })
 }
 
 // Input is everything that the configuration of one service depends on.

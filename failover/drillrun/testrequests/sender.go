@@ -59,10 +59,7 @@ func (s *Sender) SendTo(services []catalog.ServiceName) {
 		s.results = nil
 		return
 	}
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
+	wait.Wake(s.changed)
 }
 
 // Run sends requests until ctx ends. It never waits for a response before it sends the next request.

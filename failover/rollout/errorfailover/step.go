@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/signals/loadreport"
 )
 
@@ -99,7 +100,7 @@ func (s State) Step(in Input) (next State, changes []Change) {
 		h := next.closed[at]
 		h.suspectedAt = s.closed[at].suspectedAt
 		h.suspectedRate = s.closed[at].suspectedRate
-		h.closedAt = later(h.closedAt, next.closed[regionOf(at)].closedAt)
+		h.closedAt = wait.Latest(h.closedAt, next.closed[regionOf(at)].closedAt)
 		if c, opens := e.watch(at, &h, s.Breakers); opens {
 			apply(c)
 		} else if h != (history{}) {
@@ -137,7 +138,7 @@ const (
 
 // watch examines a locality whose breaker is closed, and updates its history.
 func (e *evidence) watch(at catalog.Locality, h *history, others []catalog.Breaker) (c Change, opens bool) {
-	rows := e.latest(at, later(e.windowStart(), h.closedAt))
+	rows := e.latest(at, wait.Latest(e.windowStart(), h.closedAt))
 	resting := h.alike && e.Now.Before(h.closedAt.Add(e.pause(h.failures)))
 	if resting || !e.conclusive(rows) || len(e.alternatives(at, rows)) == 0 {
 		h.suspectedAt = time.Time{}
@@ -243,7 +244,7 @@ func (e *evidence) errorsFollowed(b *catalog.Breaker) bool {
 	var best loadreport.Weighted
 	limit := float64(b.Observed.PerMillion) / 1e6 / 2
 	for _, at := range e.alternatives(b.Locality, e.since(e.windowStart())) {
-		rows := e.latest(at, later(e.windowStart(), b.Since))
+		rows := e.latest(at, wait.Latest(e.windowStart(), b.Since))
 		if !e.enough(rows.Total().Requests) {
 			summaries := e.summarized(time.Time{})
 			for _, w := range summaries.about(at) {
@@ -289,17 +290,10 @@ func (e *evidence) pause(failures uint32) time.Duration {
 // trialStart returns the time from which the requests of a trial count. A trial has only a small
 // share of the traffic, so it may take longer than the window.
 func (e *evidence) trialStart(b catalog.Breaker) time.Time {
-	return later(b.Since, e.Now.Add(-maxTrial))
+	return wait.Latest(b.Since, e.Now.Add(-maxTrial))
 }
 
 // awaitsSummary reports whether some region's summary is older than a time.
 func (e *evidence) awaitsSummary(t time.Time) bool {
 	return slices.ContainsFunc(e.Summaries, func(s *loadreport.Summary) bool { return len(s.Rows) > 0 && s.Time.Before(t) })
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/signals/loadreport"
 )
@@ -61,7 +62,7 @@ func (e *evidence) withoutStopped(scope catalog.Locality, rows loadreport.Rows) 
 	for version := range versions {
 		within := func(length time.Duration) uint64 {
 			own := func(k loadreport.Key) bool { return k.Version == version && covers(scope, k.Locality) }
-			return e.since(later(e.Now.Add(-length), e.windowStart())).Where(own).Total().Requests
+			return e.since(wait.Latest(e.Now.Add(-length), e.windowStart())).Where(own).Total().Requests
 		}
 		for length := 2 * loadreport.RecentWindow; length < e.Rule.Window && within(length) == 0; length *= 2 {
 			stopped[version] = stopped[version] || within(4*length) >= stoppedAfter

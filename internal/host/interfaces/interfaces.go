@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // Address is an address of a network interface, with its network.
@@ -72,10 +74,7 @@ func Look() (Machine, error) {
 
 // LinkOf returns the name of the interface that has an address; "" if none has it.
 func (m Machine) LinkOf(ip netip.Addr) string {
-	if i := slices.IndexFunc(m.Addresses, func(a Address) bool { return a.Addr() == ip.Unmap() }); i >= 0 {
-		return m.Addresses[i].Link
-	}
-	return ""
+	return lists.First(m.Addresses, func(a Address) bool { return a.Addr() == ip.Unmap() }).Link
 }
 
 // Has reports whether packets to an address arrive here. A loopback network is here

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/serverport"
 	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 )
@@ -142,10 +143,7 @@ func (p ServedPolicy) Records() bool {
 
 // ObservedService returns the first service with telemetry, or nil.
 func ObservedService(services []*ir.Service) *ir.Service {
-	if i := slices.IndexFunc(services, func(s *ir.Service) bool { return s.Telemetry != nil }); i >= 0 {
-		return services[i]
-	}
-	return nil
+	return lists.First(services, func(s *ir.Service) bool { return s.Telemetry != nil })
 }
 
 // CallerLimits returns the rate limits that the servers of the services on one port enforce. Only HTTP has requests.

@@ -124,10 +124,7 @@ func (r *Flags) String() string {
 	if len(r.Contexts) > 0 {
 		return "context " + strings.Join(r.Contexts, ", ")
 	}
-	if r.address != "" {
-		return r.address
-	}
-	return "socket " + r.Socket
+	return cmp.Or(r.address, "socket "+r.Socket)
 }
 
 // connectionLost is part of gRPC's error for a call that reached the agent and may have taken effect.

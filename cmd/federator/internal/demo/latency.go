@@ -16,7 +16,7 @@ import (
 const handlingTime = 8 * time.Millisecond
 
 // withLatency adds gRPC server options that delay each call and send its duration to the client (ORCA), for its load reports.
-func withLatency(options ...grpc.ServerOption) []grpc.ServerOption {
+func withLatency() []grpc.ServerOption {
 	timed := func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		start := time.Now()
 		wait.For(ctx, handlingTime)
@@ -24,7 +24,7 @@ func withLatency(options ...grpc.ServerOption) []grpc.ServerOption {
 		orca.CallMetricsRecorderFromContext(ctx).SetNamedMetric("latency_seconds", time.Since(start).Seconds())
 		return response, err
 	}
-	return append(options, orca.CallMetricsServerOption(nil), grpc.ChainUnaryInterceptor(timed))
+	return []grpc.ServerOption{orca.CallMetricsServerOption(nil), grpc.ChainUnaryInterceptor(timed)}
 }
 
 // orderPath is the path that the demo's own requests through the gateway ask for.

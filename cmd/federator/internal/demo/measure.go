@@ -34,9 +34,7 @@ func (s *Story) measureRemoval(ctx context.Context, what string, start time.Time
 		}
 		last := start
 		for _, l := range s.lookupsWithVictim(start, include) {
-			if l.answered.After(last) {
-				last = l.answered
-			}
+			last = wait.Latest(last, l.answered)
 		}
 		m := measurement{what: what, since: start, took: last.Sub(start), limit: limit}
 		stillAnswered := time.Since(last) < goneAfter

@@ -289,7 +289,7 @@ func (a *app) drillStopCmd() *cobra.Command {
 	var reason string
 	cmd := a.Ask("stop [ID]", "End a drill immediately in all regions", cobra.MaximumNArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.StopDrill(ctx, &pb.StopDrillRequest{Id: optionalArg(args), Reason: reason})
+			r, err := agent.StopDrill(ctx, &pb.StopDrillRequest{Id: usage.OptionalArg(args), Reason: reason})
 			return r, output.Line("drill %s is stopping", r.GetId()), err
 		})
 	cmd.Flags().StringVar(&reason, "reason", "", "the reason, for the audit trail and the report")
@@ -300,7 +300,7 @@ func (a *app) drillExtendCmd() *cobra.Command {
 	var by time.Duration
 	cmd := a.Ask("extend [ID] --by DURATION", "Extend a drill's hold phase", cobra.MaximumNArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.ExtendDrill(ctx, &pb.ExtendDrillRequest{Id: optionalArg(args), By: durationpb.New(by)})
+			r, err := agent.ExtendDrill(ctx, &pb.ExtendDrillRequest{Id: usage.OptionalArg(args), By: durationpb.New(by)})
 			return r, func(p *output.Printer) {
 				p.Line("drill %s now holds %s for %s in total, and ends in %s",
 					r.GetId(), r.GetScope(), output.Rounded(r.GetHold()), output.Rounded(r.GetRemaining()))
@@ -309,13 +309,6 @@ func (a *app) drillExtendCmd() *cobra.Command {
 	cmd.Flags().DurationVar(&by, "by", 0, "the time to add; a drill can last at most 24h, and an isolation at most 10m")
 	usage.Required(cmd, "by")
 	return cmd
-}
-
-func optionalArg(args []string) string {
-	if len(args) == 0 {
-		return ""
-	}
-	return args[0]
 }
 
 func kindNoun(kind string) string {

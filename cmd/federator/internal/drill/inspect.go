@@ -45,7 +45,7 @@ func ShowDrills(p *output.Printer, drills []*pb.DrillInfo) {
 func (a *app) drillStatusCmd() *cobra.Command {
 	return a.Ask("status [ID]", "Show a drill's progress and its state in each region", cobra.MaximumNArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			r, err := agent.GetDrill(ctx, &pb.GetDrillRequest{Id: optionalArg(args)})
+			r, err := agent.GetDrill(ctx, &pb.GetDrillRequest{Id: usage.OptionalArg(args)})
 			return r, func(p *output.Printer) { showDrill(p, r) }, err
 		})
 }
@@ -112,7 +112,7 @@ func (a *app) drillReportCmd() *cobra.Command {
 		Annotations: map[string]string{usage.Formats: "text json yaml html"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
-				r, err := a.fetchReport(ctx, agent, optionalArg(args))
+				r, err := a.fetchReport(ctx, agent, usage.OptionalArg(args))
 				if err != nil {
 					return err
 				}

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -29,9 +30,7 @@ func (a *app) operatorCreateCmd() *cobra.Command {
 	var ttl time.Duration
 	cmd := a.Ask("create NAME --role ROLE", "Grant a role to an operator, and write their certificate to a directory", cobra.ExactArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
-			if dir == "" {
-				dir = args[0] + ".operator"
-			}
+			dir = cmp.Or(dir, args[0]+".operator")
 			// Create the directory first, so that no role is granted if the certificate has nowhere to go.
 			if err := os.Mkdir(dir, 0o700); err != nil {
 				return nil, nil, fmt.Errorf("cannot create the directory for the certificate: %w; choose another with --out", err)

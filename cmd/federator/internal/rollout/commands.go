@@ -62,14 +62,12 @@ func (a *app) show(data any, text output.Show) error {
 	return p.End()
 }
 
-func optionalArg(args []string) string { return append(args, "")[0] }
-
 func (a *app) statusCmd() *cobra.Command {
 	var wait bool
 	cmd := &cobra.Command{
 		Use: "status [ROLLOUT]", Short: "Show a rollout's step in each region, and what it waits for", Args: usage.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := a.get(cmd.Context(), optionalArg(args))
+			s, err := a.get(cmd.Context(), usage.OptionalArg(args))
 			if err != nil {
 				return err
 			}
@@ -88,7 +86,7 @@ func (a *app) listCmd() *cobra.Command {
 		Use: "list [NAMESPACE/NAME]", Short: "List the stored rollouts, newest first", Args: usage.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.call(cmd.Context(), func(ctx context.Context, agent rolloutpb.RolloutsClient) error {
-				r, err := agent.List(ctx, &rolloutpb.ListRequest{Service: optionalArg(args)})
+				r, err := agent.List(ctx, &rolloutpb.ListRequest{Service: usage.OptionalArg(args)})
 				if err != nil {
 					return err
 				}
@@ -109,7 +107,7 @@ func (a *app) controlCmd(request *rolloutpb.CommandRequest, short string) *cobra
 	cmd := &cobra.Command{
 		Use: request.GetVerb() + " [ROLLOUT]", Short: short, Args: usage.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request.Rollout = optionalArg(args)
+			request.Rollout = usage.OptionalArg(args)
 			return a.call(cmd.Context(), func(ctx context.Context, agent rolloutpb.RolloutsClient) error {
 				r, err := agent.Command(ctx, request)
 				if err != nil {

@@ -25,7 +25,7 @@ func (a *app) reportCmd() *cobra.Command {
 		Example:     "  federator rollout report shop/checkout -o html --file report.html",
 		Annotations: map[string]string{usage.Formats: "text json yaml html"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := a.get(cmd.Context(), optionalArg(args))
+			s, err := a.get(cmd.Context(), usage.OptionalArg(args))
 			if err != nil {
 				return err
 			}

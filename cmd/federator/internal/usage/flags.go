@@ -102,8 +102,8 @@ func Within(cmd *cobra.Command, name string, value *time.Duration, least, most t
 
 // ExplainFlagError replaces an error of Go's parsers with a description of the expected value.
 func ExplainFlagError(err error) error {
-	var invalid *pflag.InvalidValueError
-	if !errors.As(err, &invalid) {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
 		return err
 	}
 	flag := invalid.GetFlag()

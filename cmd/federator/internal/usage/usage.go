@@ -67,3 +67,11 @@ func Parent(use, short string) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 }
+
+// OptionalArg returns the first argument, or "" if there is none.
+func OptionalArg(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	return args[0]
+}
