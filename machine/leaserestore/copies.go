@@ -69,7 +69,7 @@ func (r *Restorer) fetchNewest(ctx context.Context) (newest *regionCopy, _ error
 	return nil, errors.Join(errs...)
 }
 
-// fetch returns nil if the replica has no copy, or runs a release without the call.
+// fetch returns nil if the replica has no copy.
 func fetch(ctx context.Context, conn *grpc.ClientConn) (*regionCopy, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -22,7 +22,7 @@ type Ack struct {
 	Rekey    uint64 `json:"rekey,omitempty"`
 	// Plan is the version of the replica's rotation plan.
 	Plan uint64 `json:"plan,omitempty"`
-	// Authority is the region whose registry the replica uses. Releases without handovers omit it.
+	// Authority is the region whose registry the replica uses.
 	Authority string `json:"authority,omitempty"`
 	// Uses has the chain of its own certificate, and the one that it signs with.
 	Uses []Chain `json:"uses"`
@@ -49,7 +49,7 @@ type Report struct {
 	Holders Holders  `json:"holders,omitempty"`
 	// Spares are the spare roots whose sealed keys the region stores.
 	Spares []identity.KeyID `json:"spares,omitempty"`
-	// JWT is nil if the region's release does not sign JWTs, or if its keys are not unsealed yet.
+	// JWT is nil if the region's keys are not unsealed yet.
 	JWT *HeldJWT `json:"jwt,omitempty"`
 }
 

@@ -23,10 +23,6 @@ import (
 	"github.com/federator/federator/peering/membership"
 )
 
-// keyringGrace is how long replicas are given to unseal a new keyring after it is in their region's Raft
-// state. It applies to releases that send no acknowledgements.
-const keyringGrace = 5 * time.Second
-
 // KeepKeyring copies the authority region's gossip keys. In the authority region, it advances a rotation when
 // every region has the current keyring.
 func (r *Rotator) KeepKeyring(ctx context.Context) error {
@@ -52,7 +48,7 @@ func (r *Rotator) KeepKeyring(ctx context.Context) error {
 	if local.Stage == keystore.Installing {
 		history.Keys = []rotation.Key{{Phase: rotation.Active}, {Phase: rotation.Published}}
 	}
-	step, waits := rotation.Advance(history, r.keyringGate(ctx, w, history, local))
+	step, waits := rotation.Advance(history, newKeyringGate(w.Members, history, local.Version))
 	r.mu.Lock()
 	r.gossipWaits = waits
 	r.mu.Unlock()
@@ -69,40 +65,14 @@ type keyringGate []rotation.Wait
 func (l keyringGate) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 func (l keyringGate) Relying(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 
-func (r *Rotator) keyringGate(ctx context.Context, w rotation.World, history *rotation.KeyHistory, local keystore.Keyring) (waits keyringGate) {
-	var unacknowledged []string // regions that have the keyring, but whose replicas send no acknowledgements
-	laggards := r.LaggingRegions(ctx, local)
-	for _, m := range w.Members {
-		switch {
-		case w.Plan.Version > 0: // the replicas acknowledge only once a plan exists
-			waits = append(waits, m.Lagging(history, func(a rotation.Ack) bool { return a.Keyring < local.Version })...)
-		case slices.Contains(laggards, m.Name):
-			waits = append(waits, rotation.Wait{Region: m.Name, Why: rotation.Behind})
-		default:
-			unacknowledged = append(unacknowledged, m.Name)
-		}
-	}
-	if len(waits) == 0 && len(unacknowledged) > 0 && !r.spread.heldFor(local.Version, time.Now(), keyringGrace) {
-		waits = keyringGate{{Region: unacknowledged[0], Why: rotation.Behind}}
+func newKeyringGate(members []rotation.Member, history *rotation.KeyHistory, version uint64) (waits keyringGate) {
+	for _, m := range members {
+		waits = append(waits, m.Lagging(history, func(a rotation.Ack) bool { return a.Keyring < version })...)
 	}
 	for i := range waits {
 		waits[i].Level = rotation.Gossip
 	}
 	return waits
-}
-
-// spreadKeyring records since when every region has held a version of the keyring.
-type spreadKeyring struct {
-	version uint64
-	at      time.Time
-}
-
-// heldFor reports whether every region has held the version for at least grace.
-func (s *spreadKeyring) heldFor(version uint64, now time.Time, grace time.Duration) bool {
-	if s.version != version {
-		*s = spreadKeyring{version, now}
-	}
-	return now.Sub(s.at) >= grace
 }
 
 // followKeyring adopts another region's keyring if it is newer.

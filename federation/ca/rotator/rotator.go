@@ -56,7 +56,6 @@ type Rotator struct {
 	unregistered recent[bool]             // by region
 	leadsSince   time.Time
 	gossipWaits  []rotation.Wait
-	spread       spreadKeyring // used only by KeepKeyring
 }
 
 const (
