@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"net"
 
 	"github.com/federator/federator/catalog"
@@ -115,6 +116,9 @@ func (r *Replica) explainer(sidecars *strictmtls.Surveyor, gateways *ingresschec
 func (r *Replica) rotateKeyring(ctx context.Context, without []string) error {
 	if err := r.rotator.RotateKeyring(ctx, without); err != nil {
 		return err
+	}
+	if err := r.region.CatchUp(ctx); err != nil { // the answer has the new keys
+		return fmt.Errorf("the rotation has begun, but this replica cannot show it yet: %w", err)
 	}
 	_ = r.keystore.Refresh(r.region.Secrets()) // the rotation has begun, and check reports a secret that cannot be opened
 	return nil

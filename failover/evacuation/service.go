@@ -60,7 +60,7 @@ func (s *Service) facts() *feature.Facts {
 		Now:        s.Now(),
 		Conditions: s.Catalog.Conditions(),
 		Services:   s.Catalog.Services(),
-		Objects:    s.All(),
+		Objects:    s.All(catalog.KindEvacuation),
 		Members:    s.Known.Regions(),
 	}
 	for _, region := range facts.Members {
@@ -91,8 +91,13 @@ func (s *Service) Start(ctx context.Context, r *evacuationpb.StartRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
+	const dryRun = false
+	if s.CatchUp(ctx, dryRun) != nil {
+		return nil, apierror.Unmet("BEHIND", "the evacuation has started, but this replica is behind its region, and cannot tell "+
+			"which services stay; to see them, run on another replica: federator evacuate")
+	}
 	started := &catalog.ActiveEvacuation{ScopedEvacuation: e, Object: o, Phase: e.Shape.Phase(0), Share: e.From}
-	if current, exists := s.current(e.Scope); exists { // unless the catalog lags
+	if current, exists := s.current(e.Scope); exists { // unless it has already ended
 		started.Share = current.Share
 	}
 	return describeScoped(s.facts(), started), nil
@@ -222,12 +227,8 @@ func (s *Service) current(scope catalog.Scope) (catalog.ActiveEvacuation, bool) 
 
 // stored returns the keys of the objects that hold an operator's evacuation of a scope, even if that has ended.
 func (s *Service) stored(scope catalog.Scope) (keys []catalog.ObjectKey) {
-	for _, o := range s.All() {
-		if !o.Deleted && (o.ObjectKey == scope.Key(catalog.KindEvacuation) || o.ObjectKey == scope.Key(catalog.KindScopedEvacuation)) {
-			keys = append(keys, o.ObjectKey)
-		}
-	}
-	return keys
+	keys = []catalog.ObjectKey{scope.Key(catalog.KindEvacuation), scope.Key(catalog.KindScopedEvacuation)}
+	return slices.DeleteFunc(keys, func(key catalog.ObjectKey) bool { return s.Find(key.Kind, key.Name) == nil })
 }
 
 // replace writes the evacuation of a scope, and then deletes that of the other kind. So no traffic returns in between.

@@ -145,7 +145,7 @@ func proposeStep(ctx context.Context, s *Store, step []state.Command) error {
 	if raise, ok := cmd.(*state.RaiseProtocol); ok && s.About().Protocol >= raise.Protocol { // through an earlier step
 		return nil
 	}
-	_, err := s.Propose(ctx, cmd)
+	err := s.ProposeAndShow(ctx, cmd) // the warnings about the objects come from the catalog
 	if err != nil && len(step) > 1 {
 		return reworded(err, "%s\nThe objects are written as one change, so none of them has changed without the others")
 	}

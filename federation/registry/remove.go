@@ -102,7 +102,11 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 			return nil, err
 		}
 	}
-	if _, err := a.Region.Propose(ctx, meta, removal); err != nil {
+	result, err := a.Region.Propose(ctx, meta, removal)
+	if err == nil {
+		err = a.Region.AwaitResult(ctx, a.Members.Catalog, result) // the record and the trust list come from this replica's state
+	}
+	if err != nil {
 		return nil, err
 	}
 	record := a.Region.Record(region)

@@ -1,9 +1,12 @@
 package operator
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"hash"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -42,15 +45,16 @@ func (s *Server) Backup(req *pb.BackupRequest, stream grpc.ServerStreamingServer
 	defer cancel()
 	if _, err := s.Store.Note(auditCtx, "backup", "region "+s.Self.Region, "taken on "+s.Self.Name); err != nil {
 		s.Log.Warn("taking a backup without confirmation from the region's leader; it may lack the latest changes", "error", err)
+	} else if s.Store.Proposer.CatchUp(ctx) != nil {
+		return apierror.Unmet("BEHIND", "no backup was taken, because replica %s is behind its region; take it on another replica", s.Self.Name)
 	}
 	parts := &partWriter{stream: stream, digest: sha256.New(), region: s.regionRecord()}
-	if _, err := parts.Write(head); err != nil {
-		return err
-	}
-	if err := s.BackupState(ctx, parts, head); err != nil {
+	buffered := bufio.NewWriterSize(parts, backupPart)
+	_, _ = buffered.Write(head) // Flush returns the error
+	if err := cmp.Or(s.BackupState(ctx, buffered, head), buffered.Flush()); err != nil {
 		return apierror.Refused(err)
 	}
-	return parts.finish()
+	return stream.Send(&pb.BackupResponse{Sha256: parts.digest.Sum(nil)})
 }
 
 const maxBackupRecipients = 16
@@ -83,40 +87,19 @@ func (s *Server) regionRecord() *pb.Region {
 
 // partWriter cuts an archive into messages.
 type partWriter struct {
-	stream interface {
-		Send(*pb.BackupResponse) error
-	}
+	stream grpc.ServerStreamingServer[pb.BackupResponse]
 	digest hash.Hash
 	region *pb.Region // nil once it has been sent
-	buffer []byte
 }
 
 // Write implements io.Writer.
 func (w *partWriter) Write(b []byte) (int, error) {
-	written := len(b)
 	w.digest.Write(b)
-	for len(b) > 0 {
-		n := min(len(b), backupPart-len(w.buffer))
-		w.buffer = append(w.buffer, b[:n]...)
-		b = b[n:]
-		if len(w.buffer) < backupPart {
-			break
-		}
-		if err := w.send(&pb.BackupResponse{Data: w.buffer}); err != nil {
+	for part := range slices.Chunk(b, backupPart) {
+		if err := w.stream.Send(&pb.BackupResponse{Data: slices.Clone(part), Region: w.region}); err != nil { // it retains the data
 			return 0, err
 		}
-		w.buffer = nil // the sent message retains the buffer
+		w.region = nil
 	}
-	return written, nil
-}
-
-func (w *partWriter) send(part *pb.BackupResponse) error {
-	part.Region = w.region
-	w.region = nil
-	return w.stream.Send(part)
-}
-
-// finish sends the rest and the digest.
-func (w *partWriter) finish() error {
-	return w.send(&pb.BackupResponse{Data: w.buffer, Sha256: w.digest.Sum(nil)})
+	return len(b), nil
 }
