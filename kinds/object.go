@@ -1,16 +1,10 @@
 package kinds
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
-
-	"go.yaml.in/yaml/v3"
 )
 
 // Object is one object of a kind.
@@ -87,53 +81,4 @@ func (o Object) YAML() ([]byte, error) {
 		return nil, err
 	}
 	return JSONAsYAML(data)
-}
-
-// JSONAsYAML returns a YAML document in block style, with the fields in their order.
-func JSONAsYAML(data []byte) ([]byte, error) {
-	var root yaml.Node
-	if err := yaml.Unmarshal(escapeForYAML(data), &root); err != nil {
-		return nil, err
-	}
-	var out bytes.Buffer
-	encoder := yaml.NewEncoder(&out)
-	encoder.SetIndent(2)
-	err := errors.Join(useBlockStyle(&root), encoder.Encode(&root), encoder.Close())
-	return out.Bytes(), err
-}
-
-// escapeForYAML escapes the characters that JSON allows in a string and YAML does not, so that
-// the JSON is also valid YAML.
-func escapeForYAML(data []byte) []byte {
-	out := make([]byte, 0, len(data))
-	for _, r := range string(data) {
-		if r >= 0x7f && r <= 0xffff && !unicode.IsPrint(r) {
-			out = fmt.Appendf(out, `\u%04x`, r)
-		} else {
-			out = utf8.AppendRune(out, r)
-		}
-	}
-	return out
-}
-
-// useBlockStyle removes the braces and quotes of JSON, except for quotes that YAML requires.
-func useBlockStyle(n *yaml.Node) error {
-	if n.Kind == yaml.ScalarNode && n.Tag == "!!str" {
-		// The encoder does not preserve every text in a block scalar, so unusual ones stay quoted.
-		unusual := func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }
-		if strings.ContainsFunc(n.Value, unusual) || strings.TrimLeft(n.Value, " \n") != n.Value {
-			return nil
-		}
-		// Only Encode quotes what YAML 1.1 reads as a boolean or a number, such as "off" and "1:20". It is too slow for the rest.
-		if len(n.Value) <= len("off") || strings.ContainsAny(n.Value, ":\n") {
-			return n.Encode(n.Value)
-		}
-	}
-	n.Style = 0
-	for _, child := range n.Content {
-		if err := useBlockStyle(child); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -188,5 +188,8 @@ func ServicesFile(objects []Object) (document []byte, files map[string][]byte, e
 		}
 	}
 	document, err = json.Marshal(map[string]any{"services": entries})
-	return escapeForYAML(document), files, err
+	if err == nil {
+		document, err = JSONAsCompactYAML(document)
+	}
+	return document, files, err
 }

@@ -1,15 +1,15 @@
 package output
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
+	"encoding/json/jsontext"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/structpb"
-	"sigs.k8s.io/yaml"
+
+	"github.com/federator/federator/kinds"
 )
 
 // Values of the --output flag that every command accepts.
@@ -21,30 +21,18 @@ const (
 
 // Encode returns v as YAML if format is [YAML], and otherwise as indented JSON. Both use the field names of [json.Marshal].
 func Encode(v any, format string) ([]byte, error) {
+	if format != YAML {
+		data, err := json.MarshalIndent(v, "", "  ")
+		return append(data, '\n'), err
+	}
 	data, err := json.Marshal(v)
+	if err == nil {
+		data, err = jsontext.AppendFormat(nil, data, jsontext.ReorderRawObjects(true))
+	}
 	if err != nil {
 		return nil, err
 	}
-	if format == YAML {
-		return yaml.JSONToYAML(escapeForYAML(data))
-	}
-	var out bytes.Buffer
-	err = json.Indent(&out, data, "", "  ")
-	out.WriteByte('\n')
-	return out.Bytes(), err
-}
-
-// escapeForYAML escapes the characters that a JSON string may contain but a YAML parser rejects.
-func escapeForYAML(data []byte) []byte {
-	out := make([]byte, 0, len(data))
-	for _, c := range string(data) {
-		if 0x7f <= c && c <= 0x9f || c == 0xfeff || c == 0xfffe || c == 0xffff {
-			out = fmt.Appendf(out, `\u%04x`, c)
-		} else {
-			out = append(out, string(c)...)
-		}
-	}
-	return out
+	return kinds.JSONAsCompactYAML(data)
 }
 
 // MessageJSON returns an agent's response as JSON, including unset fields. It fills in the message's spec_json fields.

@@ -1,10 +1,9 @@
 package output
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
+	"encoding/json/jsontext"
 	"io"
 	"slices"
 
@@ -26,16 +25,19 @@ type Listing interface {
 // complete. So the encoder goes through the fields once, and pauses in the list that the next page may continue.
 type ListEncoder struct {
 	out     io.Writer
-	yaml    bool
-	field   int  // index of the field that is being written
-	inList  bool // the field is a list that the next page may continue
-	entries int  // entries written to that list
+	json    *jsontext.Encoder // nil for YAML
+	field   int               // index of the field that is being written
+	entries int               // entries written to that field, if it is a list
 	err     error
 }
 
 // NewListEncoder returns an encoder for the format [JSON] or [YAML].
 func NewListEncoder(out io.Writer, format string) *ListEncoder {
-	return &ListEncoder{out: out, yaml: format == YAML}
+	e := &ListEncoder{out: out}
+	if format != YAML {
+		e.json = jsontext.NewEncoder(out, jsontext.WithIndent("  "), jsontext.PreserveRawStrings(true))
+	}
+	return e
 }
 
 // jsonField is a top-level field of a response.
@@ -52,101 +54,56 @@ func (e *ListEncoder) Write(page proto.Message, last bool) error {
 	if err != nil {
 		return err
 	}
+	if e.json != nil && e.json.StackDepth() == 0 {
+		e.write("", jsontext.BeginObject)
+	}
 	for ; e.field < len(fields); e.field++ {
 		f := fields[e.field]
-		if !f.isList {
-			e.writeField(f)
-			continue
-		}
-		if !e.inList {
-			e.openList(f.name)
-		}
 		for _, entry := range f.entries {
-			e.writeEntry(entry)
+			if e.entries == 0 {
+				e.write(f.name+":\n", jsontext.String(f.name), jsontext.BeginArray)
+			}
+			e.entries++
+			e.writeValue([]any{entry}, entry)
 		}
-		if !last && !hasEntries(fields[e.field+1:]) {
+		switch {
+		case f.isList && !last && !hasEntries(fields[e.field+1:]):
 			return e.err // no later list has begun, so the next page may continue this one
+		case e.entries > 0:
+			e.write("", jsontext.EndArray)
+		default:
+			e.write("", jsontext.String(f.name))
+			e.writeValue(map[string]any{f.name: f.value}, f.value)
 		}
-		e.closeList()
+		e.entries = 0
 	}
-	if last && !e.yaml {
-		e.print("\n}\n")
+	if last {
+		e.write("", jsontext.EndObject)
 	}
 	return e.err
 }
 
-func (e *ListEncoder) writeField(f jsonField) {
-	if e.yaml {
-		e.printYAML(map[string]any{f.name: f.value})
+// write writes either the text of YAML, or the tokens of JSON.
+func (e *ListEncoder) write(text string, tokens ...jsontext.Token) {
+	if e.json == nil {
+		_, err := io.WriteString(e.out, text)
+		e.err = cmp.Or(e.err, err)
 		return
 	}
-	e.printJSONKey(f.name)
-	e.printJSON(f.value, "  ")
+	for _, token := range tokens {
+		e.err = cmp.Or(e.err, e.json.WriteToken(token))
+	}
 }
 
-func (e *ListEncoder) openList(name string) {
-	e.inList, e.entries = true, 0
-	if e.yaml {
-		e.print(name + ":")
+// writeValue is like write, for a value. In YAML, that includes its key or its dash.
+func (e *ListEncoder) writeValue(inYAML any, inJSON json.RawMessage) {
+	if e.json != nil {
+		e.err = cmp.Or(e.err, e.json.WriteValue(jsontext.Value(inJSON)))
 		return
 	}
-	e.printJSONKey(name)
-	e.print("[")
-}
-
-func (e *ListEncoder) writeEntry(entry json.RawMessage) {
-	e.entries++
-	if e.yaml {
-		if e.entries == 1 {
-			e.print("\n")
-		}
-		e.printYAML([]any{entry})
-		return
-	}
-	if e.entries > 1 {
-		e.print(",")
-	}
-	e.print("\n    ")
-	e.printJSON(entry, "    ")
-}
-
-func (e *ListEncoder) closeList() {
-	e.inList = false
-	switch {
-	case e.yaml && e.entries == 0:
-		e.print(" []\n")
-	case e.yaml: // a YAML list has no closing mark
-	case e.entries == 0:
-		e.print("]")
-	default:
-		e.print("\n  ]")
-	}
-}
-
-func (e *ListEncoder) printJSONKey(name string) {
-	separator := ","
-	if e.field == 0 {
-		separator = "{"
-	}
-	e.print(fmt.Sprintf("%s\n  %q: ", separator, name))
-}
-
-func (e *ListEncoder) printJSON(value json.RawMessage, prefix string) {
-	var b bytes.Buffer
-	e.err = cmp.Or(e.err, json.Indent(&b, value, prefix, "  "))
-	e.print(b.String())
-}
-
-func (e *ListEncoder) printYAML(value any) {
-	text, err := Encode(value, YAML)
+	text, err := Encode(inYAML, YAML)
 	e.err = cmp.Or(e.err, err)
-	e.print(string(text))
-}
-
-func (e *ListEncoder) print(s string) {
-	if e.err == nil {
-		_, e.err = io.WriteString(e.out, s)
-	}
+	e.write(string(text))
 }
 
 func hasEntries(fields []jsonField) bool {

@@ -1,6 +1,8 @@
 package output
 
 import (
+	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -15,7 +17,8 @@ import (
 // Printer writes aligned text and tables.
 type Printer struct {
 	w     *tabwriter.Writer
-	Table string // the heading of the current table
+	out   *bufio.Writer // tabwriter writes each cell and each padding by itself
+	Table string        // the heading of the current table
 	// A paged list is flushed after each page, and tabwriter then forgets its column widths. So widths tracks the widest
 	// cell of each column, and Row pads the cells of later pages to flushedWidths, the widths at the last flush.
 	widths, flushedWidths []int
@@ -26,8 +29,11 @@ type Printer struct {
 
 // NewPrinter returns a Printer that writes to out and replaces control characters.
 func NewPrinter(out io.Writer) *Printer {
-	return &Printer{w: tabwriter.NewWriter(SafeWriter(out), 0, 0, 2, ' ', 0)}
+	buffered := bufio.NewWriter(out)
+	return &Printer{w: tabwriter.NewWriter(SafeWriter(buffered), 0, 0, 2, ' ', 0), out: buffered}
 }
+
+func (p *Printer) flush() error { return cmp.Or(p.w.Flush(), p.out.Flush()) }
 
 // Remark is a cell whose text may be long, such as an error. The table shows its beginning, and a footnote all of it.
 type Remark string
@@ -53,14 +59,14 @@ func (p *Printer) abridged(r Remark) string {
 func (p *Printer) End() error {
 	for i, text := range p.remarks {
 		if i == 0 {
-			_ = p.w.Flush() // a later flush returns the error
+			_ = p.flush() // a later flush returns the error
 			fmt.Fprintln(p.w)
 		}
 		p.printedRemarks++
 		fmt.Fprintf(p.w, "[%d] %s\n", p.printedRemarks, text)
 	}
 	p.remarks = nil
-	return p.w.Flush()
+	return p.flush()
 }
 
 // Line writes one line; tabs align it with the lines around it.
@@ -105,7 +111,7 @@ func (p *Printer) Heading(cells ...any) {
 // Flush writes the buffered rows. Later rows of the table are aligned with them.
 func (p *Printer) Flush() error {
 	p.flushedWidths = append([]int(nil), p.widths...)
-	return p.w.Flush()
+	return p.flush()
 }
 
 // Gap ends a table, so that the next has columns of its own.
@@ -146,14 +152,7 @@ func Rounded(d *durationpb.Duration) string {
 
 // Duration writes a duration as people type it: 24h, not 24h0m0s.
 func Duration(d time.Duration) string {
-	text := d.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }
 
 // Yes returns "yes" for true and "" for false.

@@ -30,7 +30,7 @@ func Sanitize(s string) string {
 }
 
 // cell replaces the characters that would break a table's layout.
-func cell(s string) string { return strings.NewReplacer("\n", " ", "\t", " ").Replace(s) }
+func cell(s string) string { return strings.ReplaceAll(strings.ReplaceAll(s, "\n", " "), "\t", " ") }
 
 // ShellQuote quotes s as one shell word, if necessary.
 func ShellQuote(s string) string {
