@@ -139,6 +139,22 @@ func TestEveryCommandIsClassifiedByItsEffect(t *testing.T) {
 	}
 }
 
+func TestEveryReadingCommandIsTimed(t *testing.T) {
+	benchmark := string(must.Get(os.ReadFile("../../test/performance/commands_test.go")))
+	asksNoReplica := []string{
+		"ca offline-root", "ca sign", "completion", "convert istio", "egress firewall", "manifests", "names", "recovery-key",
+		"services check", "services convert", "svid check", "validate",
+	}
+	// These need an Envoy, an object for one, or a root that waits for an upstream CA.
+	needsMore := []string{"ca csr", "egress addresses", "egress bootstrap", "gateway bootstrap", "ingress bootstrap", "tap", "xds config"}
+	for _, name := range readingCommands {
+		isTimed := strings.Contains(benchmark, `"`+name+`"`) || strings.Contains(benchmark, `"`+name+" ")
+		if !isTimed && !slices.Contains(asksNoReplica, name) && !slices.Contains(needsMore, name) {
+			t.Errorf("%q is missing from BenchmarkCommands in test/performance", name)
+		}
+	}
+}
+
 // Standard input is not a terminal here, as in a pipeline or under ssh.
 func TestDestructiveCommandsNeedConfirmation(t *testing.T) {
 	server := httptest.NewTLSServer(nil) // only for its certificate

@@ -4,6 +4,7 @@ package performance
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/requests"
 )
 
@@ -41,10 +43,10 @@ func BenchmarkCommands(b *testing.B) {
 		b.Run(s.name, func(b *testing.B) {
 			a := startFederation(b, s)
 			for _, command := range readingCommands {
-				b.Run(benchName(command), func(b *testing.B) { a.timeCommands(b, a.asking(command)) })
+				b.Run(benchName(command), func(b *testing.B) { a.timeCommand(b, a.asking(command), func() {}) })
 			}
 			a.timeChanges(b)
-			a.timeBackup(b)
+			a.timeFiles(b)
 			a.timeViews(b)
 		})
 	}
@@ -53,18 +55,23 @@ func BenchmarkCommands(b *testing.B) {
 // one is the service that the commands ask about. It has a policy and a route.
 const one = "team-000/app-00000"
 
+// readingCommands lacks those that ask no replica, or need an Envoy. TestEveryReadingCommandIsTimed lists them.
 var readingCommands = []string{
-	"version", "status", "members", "region list", "check", "audit", "ca status", "keyring status", "token list", "operator list",
-	"trust-domain list", "mtls list", "xds clients", "top", "top --lookups", "top --connections", "failback", "evacuate",
-	"drill list", "drill gate list", "drill schedule list", "rollout list",
+	"version", "status", "members", "region list", "region trust list", "check", "audit", "ca status", "ca recipient", "keyring status",
+	"token list", "svid token list", "svid trust", "operator list", "trust-domain list", "trust-domain bundle", "mtls list",
+	"xds clients", "xds bootstrap", "dns config unbound", "ingress acme-key list",
+	"top", "top --lookups", "top --connections", "failback", "evacuate",
+	"drill list", "drill status", "drill report", "drill gate list", "drill schedule list",
+	"rollout list", "rollout status", "rollout report",
 
 	"get service " + one, "endpoints " + one, "resolve " + one, "top " + one, "what-if --service " + one,
-	"get policy " + one, "get httproute " + one, "history policy " + one, "export-rule check --cluster one-1 " + one,
+	"get policy " + one, "get httproute " + one, "get staticservice " + one, "history policy " + one,
+	"export-rule check --cluster one-1 " + one,
 	"explain team-000/caller app-00000.team-000.svc.clusterset.local:80 --machine",
 	"rollout plan " + one + " --to team-000/app-00001", "drill plan --evacuate one --service " + one,
 
-	"services", "get policies", "get httproutes", "get all -o yaml", "what-if", "what-if one", "drill plan --evacuate one",
-	"evacuate one --for 1m --dry-run",
+	"services", "services -o json", "services -o yaml", "get policies", "get httproutes", "get all", "get all -o json", "get all -o yaml",
+	"what-if", "what-if one", "drill plan --evacuate one", "evacuate one --for 1m --dry-run",
 }
 
 // views has the topics that each view of the page asks for, with their parameters.
@@ -73,8 +80,11 @@ var views = []struct{ name, topics string }{
 	{"services", `"services": {"limit": 50}`},
 	{"service", fmt.Sprintf(`"service": {"resolve": {"service": %[1]q}}, "endpointLoad": {"service": %[1]q}, "callers": {"service": %[1]q},
 		"lookups": {"service": %[1]q}, "top": {"filter": {"service": %[1]q}}, "history": {"filter": {"service": %[1]q}}`, one)},
-	{"graph", `"top": {"by": ["service", "caller"], "limit": 2000}, "health": {}`},
+	{"graph", `"top": {"by": ["service", "caller"], "limit": 2000}, "breakdown": {"limit": 2000}, "problems": {"history": true},
+		"health": {}`},
 	{"operations", `"operations": {}`},
+	{"drill", `"operations": {}, "report": {"id": "past"}`},
+	{"rollout", `"operations": {"rollout": "ROLLOUT"}`},
 	{"problems", `"problems": {"history": true}`},
 	{"what-if", `"whatif": {}`},
 	{"identity", `"ca": {}`},
@@ -95,23 +105,7 @@ func startFederation(b *testing.B, s size) *Agent {
 	f.Config = f.Write("config.yaml", "defaultCheckNetworks: []\n")
 	a := &Agent{Fleet: f, Services: &Services{Count: s.services, Endpoints: 5, OnLoopback: true}}
 	f.Grow(1, region, "two")
-	for _, r := range []string{region, "two"} {
-		for first := 0; first < s.services; first += 2500 {
-			path := f.Write("services.yaml", a.Services.Document(first, min(first+2500, s.services)))
-			f.Replicas(r)[0].CLI("apply", "-f", path).OK(b)
-		}
-		for i := range s.services {
-			a.Services.Edit(i)
-		}
-	}
 	a.Replica = f.Replicas(region)[0]
-	Poll(b, "all services to arrive", func() error {
-		status, err := a.Status()
-		if err == nil && int(status.GetEndpoints()) != 10*s.services {
-			err = fmt.Errorf("found %d endpoints", status.GetEndpoints())
-		}
-		return err
-	})
 	var objects, past []string
 	for i := range s.objects / 2 {
 		name := a.Services.Name(i)
@@ -122,14 +116,40 @@ func startFederation(b *testing.B, s size) *Agent {
 	}
 	for part := range slices.Chunk(past, 2000) {
 		path := f.Write("past.yaml", strings.Join(part, ""))
-		a.CLI("apply", "-f", path).OK(b)
-		a.CLI("delete", "-f", path).OK(b)
+		a.prepare(b, a.asking("apply -f "+path))
+		a.prepare(b, a.asking("delete --ignore-not-found -f "+path))
 	}
 	for part := range slices.Chunk(objects, 2000) {
-		a.CLI("apply", "-f", f.Write("objects.yaml", strings.Join(part, ""))).OK(b)
+		a.prepare(b, a.asking("apply -f "+f.Write("objects.yaml", strings.Join(part, ""))))
 	}
+	for _, r := range []string{region, "two"} {
+		for first := 0; first < s.services; first += 2500 {
+			path := f.Write("services.yaml", a.Services.Document(first, min(first+2500, s.services)))
+			a.prepare(b, []string{"apply", "-f", path, "--socket", f.Replicas(r)[0].Sock, "--timeout", patience.String()})
+		}
+		for i := range s.services {
+			a.Services.Edit(i)
+		}
+	}
+	Poll(b, "all services to arrive", func() error {
+		status, err := a.Status()
+		if err == nil && int(status.GetEndpoints()) != 10*s.services {
+			err = fmt.Errorf("found %d endpoints", status.GetEndpoints())
+		}
+		return err
+	})
+	a.AwaitIdle(2 * time.Second)
+	a.runDrillAndRollout(b)
 	a.AwaitIdle(2 * time.Second)
 	return a
+}
+
+// runDrillAndRollout leaves a drill of the whole region and a rollout, which have both ended.
+func (a *Agent) runDrillAndRollout(b *testing.B) {
+	a.prepare(b, a.asking("drill start --id past --evacuate two --force --ramp 0s --hold 5s --return 0s --objective 0 --watch-after 1s --wait"))
+	service := a.Services.Name(a.Services.Count - 2)
+	a.prepare(b, a.asking("rollout start "+service+" --to "+a.Services.Name(a.Services.Count-3)))
+	a.prepare(b, a.asking("rollout abort "+service))
 }
 
 func policyOf(service string) string { return requests.PolicyDocument(service, "{}") }
@@ -142,27 +162,42 @@ func routeOf(service string) string {
 
 // asking returns the arguments of a command that asks the replica.
 func (a *Agent) asking(command string) []string {
-	return append(strings.Fields(command), "--socket", a.Sock)
+	return append(strings.Fields(command), "--socket", a.Sock, "--timeout", patience.String())
 }
 
-// timeCommands times a command. The further commands follow each run, and are not timed.
-func (a *Agent) timeCommands(b *testing.B, timed []string, undo ...[]string) {
+// run runs a command for as long as it takes, and returns the size of its output and its CPU time.
+func (a *Agent) run(args []string) (int, time.Duration, error) {
+	var out, errOut bytes.Buffer
+	cmd := a.Fleet.Command(args...)
+	cmd.Stdout, cmd.Stderr = &out, &errOut
+	if err := a.Fleet.Start(cmd); err != nil {
+		return 0, 0, err
+	}
+	err := cmd.Wait()
+	// diff ends with 1 if it finds differences, and a verdict that is negative or unknown ends with 3.
+	if code := cmd.ProcessState.ExitCode(); err != nil && code != 3 && (code != 1 || args[0] != "diff" || out.Len() == 0) {
+		return 0, 0, fmt.Errorf("federator %s: %w: %s", strings.Join(args, " "), err, errOut.Bytes()[max(0, errOut.Len()-1000):])
+	}
+	return out.Len(), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
+}
+
+// prepare runs a command that is not timed. It repeats it, because Raft may not confirm a large change in time on a busy machine.
+func (a *Agent) prepare(b *testing.B, args []string) {
+	Poll(b, "a command to succeed", func() error {
+		_, _, err := a.run(args)
+		return err
+	})
+}
+
+// timeCommand times a command. undo follows each run, and is not timed.
+func (a *Agent) timeCommand(b *testing.B, timed []string, undo func()) {
 	var commandCPU time.Duration
 	a.timeAnswers(b, func() int {
-		cmd := a.Fleet.Command(timed...)
-		result := a.Fleet.Exec(cmd, "")
-		// diff ends with 1 if it finds differences, and a verdict that is negative or unknown ends with 3.
-		if isAnswer := result.Code == 3 || result.Code == 1 && timed[0] == "diff"; !isAnswer {
-			result.OK(b)
-		}
-		commandCPU += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-		return len(result.Out)
-	}, func() {
-		for _, args := range undo {
-			a.Fleet.Run(args...).OK(b)
-			a.AwaitIdle(200 * time.Millisecond)
-		}
-	})
+		size, used, err := a.run(timed)
+		must.OK(b, err)
+		commandCPU += used
+		return size
+	}, undo)
 	b.ReportMetric(commandCPU.Seconds()*1000/float64(b.N), "command-cpu-ms")
 }
 
@@ -184,44 +219,53 @@ func (a *Agent) timeAnswers(b *testing.B, ask func() int, undo func()) {
 }
 
 func (a *Agent) timeChanges(b *testing.B) {
-	var many strings.Builder
+	var many, mixed strings.Builder
 	for i := range 500 {
 		many.WriteString(policyOf(fmt.Sprint("new/app-", i)))
 	}
+	for i := range 20 {
+		name := a.Services.Name(a.Services.Count - 4 - i)
+		mixed.WriteString(policyOf(name) + routeOf(name))
+	}
 	files := []struct{ name, text string }{
-		{"1 policy", policyOf("new/app")},
+		{"1 policy", policyOf(a.Services.Name(a.Services.Count - 1))},
+		{"1 misspelt policy", policyOf("new/app")}, // its warning suggests similar names
 		{"1 route", routeOf(a.Services.Name(a.Services.Count - 1))},
+		{"20 routes with policies", mixed.String()},
 		{"500 policies", many.String()},
+	}
+	settled := func(b *testing.B, args []string) func() {
+		return func() {
+			a.prepare(b, args)
+			a.AwaitIdle(200 * time.Millisecond)
+		}
 	}
 	for _, file := range files {
 		path := a.Fleet.Write("change.yaml", file.text)
 		apply, remove := a.asking("apply -f "+path), a.asking("delete --ignore-not-found -f "+path)
-		b.Run("diff "+file.name, func(b *testing.B) { a.timeCommands(b, a.asking("diff -f "+path)) })
-		b.Run("apply "+file.name, func(b *testing.B) { a.timeCommands(b, apply, remove) })
+		b.Run("diff "+file.name, func(b *testing.B) { a.timeCommand(b, a.asking("diff -f "+path), func() {}) })
+		b.Run("apply "+file.name, func(b *testing.B) { a.timeCommand(b, apply, settled(b, remove)) })
 		b.Run("delete "+file.name, func(b *testing.B) {
-			a.Fleet.Run(apply...).OK(b)
-			a.timeCommands(b, remove, apply)
-			a.Fleet.Run(remove...).OK(b)
+			settled(b, apply)()
+			a.timeCommand(b, remove, settled(b, apply))
+			settled(b, remove)()
 		})
 	}
 }
 
-func (a *Agent) timeBackup(b *testing.B) {
+// timeFiles times the commands that write a file or a directory. Each refuses one that exists.
+func (a *Agent) timeFiles(b *testing.B) {
 	dir := b.TempDir()
-	backup, restored := filepath.Join(dir, "backup"), filepath.Join(dir, "restored")
-	b.Run("backup", func(b *testing.B) {
-		a.timeAnswers(b, func() int { return len(a.CLI("backup", backup).OK(b).Out) }, func() { _ = os.Remove(backup) })
-	})
-	b.Run("restore", func(b *testing.B) {
-		a.CLI("backup", backup).OK(b)
-		a.timeAnswers(b, func() int {
-			result := a.Fleet.Run("restore", backup, "--key-file", filepath.Join(a.Fleet.Dir, "recovery.key"), "--data-dir", restored,
-				"--region", region, "--cluster", "one-1", "--name", "restored", "--peer-address", a.Peer, "--gossip-address", a.Gossip)
-			if result.Code != 3 { // because the region still runs
-				result.OK(b)
-			}
-			return len(result.Out)
-		}, func() { _ = os.RemoveAll(restored) }) // restore refuses what is left
+	backup, written := filepath.Join(dir, "backup"), filepath.Join(dir, "written")
+	remove := func() { must.OK(b, os.RemoveAll(written)) }
+	b.Run("debug", func(b *testing.B) { a.timeCommand(b, a.asking("debug --cpu-profile 0 "+written), remove) })
+	b.Run("backup", func(b *testing.B) { a.timeCommand(b, a.asking("backup "+written), remove) })
+	b.Run("restore", func(b *testing.B) { // it ends with 3, because the region still runs
+		a.prepare(b, a.asking("backup "+backup))
+		a.timeCommand(b, []string{
+			"restore", backup, "--key-file", filepath.Join(a.Fleet.Dir, "recovery.key"), "--data-dir", written,
+			"--region", region, "--cluster", "one-1", "--name", "restored", "--peer-address", a.Peer, "--gossip-address", a.Gossip,
+		}, remove)
 	})
 }
 
@@ -229,9 +273,13 @@ func (a *Agent) timeBackup(b *testing.B) {
 // make it a new request, which the server does not answer from the one before.
 func (a *Agent) timeViews(b *testing.B) {
 	address, token := a.servePage(b)
+	var rollout struct{ ID string }
+	if err := json.Unmarshal([]byte(a.CLI("rollout", "status", "-o", "json").Out), &rollout); err != nil || rollout.ID == "" {
+		b.Fatalf("expected the ID of the rollout, found %q: %v", rollout.ID, err)
+	}
 	for _, view := range views {
 		b.Run("page "+view.name, func(b *testing.B) {
-			topics := view.topics
+			topics := strings.ReplaceAll(view.topics, "ROLLOUT", rollout.ID)
 			a.timeAnswers(b, func() int {
 				topics = strings.ReplaceAll(topics, "{", "{ ")
 				return firstAnswers(b, address, token, topics)
@@ -267,7 +315,7 @@ func firstAnswers(b *testing.B, address, token, topics string) (size int) {
 		b.Fatal(err)
 	}
 	request.Header.Set("Authorization", "Bearer "+token)
-	response, err := (&http.Client{Timeout: time.Minute}).Do(request)
+	response, err := (&http.Client{Timeout: patience}).Do(request)
 	if err != nil {
 		b.Fatal(err)
 	}
