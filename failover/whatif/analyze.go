@@ -126,6 +126,9 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 		if f.outside && len(f.remaining) == 0 {
 			down = append(down, s.Name.String())
 		}
+		if policy, _ := w.Conditions.Policy(s.Name); policy.Capacity != nil {
+			out.ServicesWithCapacity++
+		}
 	}
 	out.ServicesDown = uint32(len(down))
 	needed := w.neededBy(only)
@@ -148,11 +151,6 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 			out.Losses = append(out.Losses, loss)
 		} else { // a reader that knows no clusters would take it for the loss of a region
 			out.OtherLosses = append(out.OtherLosses, loss)
-		}
-	}
-	for _, s := range services {
-		if policy, _ := w.Conditions.Policy(s.Name); policy.Capacity != nil {
-			out.ServicesWithCapacity++
 		}
 	}
 	out.Unknown = slices.Concat(doubts.Sentences(), w.unknownVoters(outages), keptNameNotes(services, w.Conditions),

@@ -213,14 +213,6 @@ func (s *Store) stored(k *kinds.Kind, objects []*catalog.Object) Stored {
 	return out
 }
 
-// storedAs returns the stored kinds that a listing needs, or nil for all.
-func (h Handler) storedAs(k *kinds.Kind) []catalog.ObjectKind {
-	if !h.byKey && !k.PerCluster {
-		return nil
-	}
-	return []catalog.ObjectKind{k.StoredAs, k.Kubernetes.CopiedAs}
-}
-
 // ID identifies an object among those of its kind.
 type ID struct{ Cluster, Name string }
 
@@ -270,7 +262,11 @@ func (b changeBatch) all(s *Store) []Listed {
 // number of other objects.
 func (b changeBatch) current(s *Store) (out Stored) {
 	if b.kind.PerCluster {
-		return Stored{Sets: b.currentSets(s)}
+		var ids []ID
+		for _, c := range b.changes {
+			ids = append(ids, c.id())
+		}
+		return Stored{Sets: s.setsOf(ids)}
 	}
 	if !b.handler.byKey {
 		return Stored{Objects: s.All()}
@@ -283,12 +279,12 @@ func (b changeBatch) current(s *Store) (out Stored) {
 	return out
 }
 
-// currentSets returns the stored endpoint sets that the batch names.
-func (b changeBatch) currentSets(s *Store) (sets []*catalog.EndpointSet) {
+// setsOf returns those of the named endpoint sets that are stored.
+func (s *Store) setsOf(ids []ID) (sets []*catalog.EndpointSet) {
 	s.Raft.Read(func(st *state.State) {
-		for _, c := range b.changes {
-			name, _ := catalog.ParseServiceName(c.Name) // no set has an invalid name
-			if set := st.Set(catalog.SetKey{Cluster: c.Cluster, Service: name}); set != nil {
+		for _, id := range ids {
+			name, _ := catalog.ParseServiceName(id.Name) // no set has an invalid name
+			if set := st.Set(catalog.SetKey{Cluster: id.Cluster, Service: name}); set != nil {
 				sets = append(sets, set)
 			}
 		}

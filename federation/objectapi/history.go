@@ -43,13 +43,9 @@ func (o *Service) History(_ context.Context, r *kindspb.HistoryRequest) (*kindsp
 
 // versions returns the overwritten versions of an object and the current one, oldest first.
 func (s *Store) versions(key catalog.ObjectKey) (all []*catalog.Object) {
-	if newest := s.Catalog.Object(key); newest != nil { // the region may not have adopted it yet
-		all = append(all, newest)
-	}
+	all = []*catalog.Object{s.Catalog.Object(key), s.inRaft(key)} // the region may not have adopted the newest yet
+	all = slices.DeleteFunc(all, func(o *catalog.Object) bool { return o == nil })
 	s.Raft.Read(func(st *state.State) {
-		if own := st.Object(key); own != nil {
-			all = append(all, own)
-		}
 		for _, old := range st.History(key) {
 			all = append(all, &old.Object)
 		}
@@ -60,7 +56,7 @@ func (s *Store) versions(key catalog.ObjectKey) (all []*catalog.Object) {
 
 // noHistory returns the error for an object of which no version is stored.
 func (o *Service) noHistory(k *kinds.Kind, name string) error {
-	all := o.listing(&Listing{Kind: k, FromClusters: true}, o.Store().All()).Objects
+	all := o.everything(k, true)
 	i := slices.IndexFunc(all, func(l Listed) bool { return l.Name == name })
 	switch {
 	case i < 0:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds"
@@ -66,7 +67,7 @@ func (o *Service) List(ctx context.Context, r *kindspb.ListRequest) (*kindspb.Li
 		return wanted.Name != "" && l.Name != wanted.Name || wanted.Cluster != "" && l.Cluster != wanted.Cluster
 	})
 	if wanted.Name != "" && len(matching) == 0 {
-		return nil, objectNotFound(k, wanted, o.listing(&Listing{Kind: k, FromClusters: r.GetFromClusters()}, o.Store().All()).Objects)
+		return nil, objectNotFound(k, wanted, o.everything(k, r.GetFromClusters()))
 	}
 	cursor := func(l Listed) string { return l.Cluster + " " + l.Name }
 	page, next, err := Page(&pb.Page{After: r.GetAfter()}, matching, cursor, func(l Listed) *kindspb.Object {
@@ -96,15 +97,45 @@ func (o *Service) listingFor(ctx context.Context, k *kinds.Kind, r *kindspb.List
 	if last != nil && proto.Equal(last.next, r) && !r.GetConsistent() && o.Store().Now().Sub(last.at) < 10*time.Second {
 		return last.Listing, nil
 	}
-	objects, err := o.Store().AllAs(ctx, r.GetConsistent(), o.handlerOf(k).storedAs(k)...)
-	if err != nil {
-		return nil, err
+	s, h := o.Store(), o.handlerOf(k)
+	// A consistent listing is of the region's Raft state. That leaves out the writes of other regions that this region has not
+	// adopted yet, because each replica receives those at a different time.
+	all, one := s.All, s.winner
+	if r.GetConsistent() {
+		if err := s.Proposer.CatchUp(ctx); err != nil {
+			return nil, apierror.Refused(err)
+		}
+		all, one = s.allInRaft, s.inRaft
 	}
 	l := &Listing{Kind: k, FromClusters: r.GetFromClusters()}
 	if r.GetName() != "" {
 		l.Names = []string{r.GetName()}
 	}
-	return o.listing(l, objects), nil
+	switch {
+	case !h.byKey && !k.PerCluster:
+		return o.listing(l, Stored{Objects: all()}), nil
+	case r.GetName() == "":
+		return o.listing(l, s.stored(k, all(k.StoredAs, k.Kubernetes.CopiedAs))), nil
+	}
+	return o.listing(l, s.named(k, r.GetName(), one)), nil
+}
+
+// named returns what the objects of one name are listed from, in any cluster.
+func (s *Store) named(k *kinds.Kind, name string, find func(catalog.ObjectKey) *catalog.Object) Stored {
+	objects := []*catalog.Object{find(catalog.ObjectKey{Kind: k.StoredAs, Name: name})}
+	for cluster := range s.Catalog.Conditions().ClusterRegion {
+		objects = append(objects, find(catalog.ObjectKey{Kind: k.Kubernetes.CopiedAs, Name: cluster + "/" + name}))
+	}
+	var ids []ID
+	for _, cluster := range s.clusters() {
+		ids = append(ids, ID{cluster, name})
+	}
+	return Stored{Objects: slices.DeleteFunc(objects, func(o *catalog.Object) bool { return o == nil }), Sets: s.setsOf(ids)}
+}
+
+// everything lists all objects of a kind.
+func (o *Service) everything(k *kinds.Kind, fromClusters bool) []Listed {
+	return o.listing(&Listing{Kind: k, FromClusters: fromClusters}, o.Store().stored(k, o.Store().All())).Objects
 }
 
 func revisionOf(o *catalog.Object) *kindspb.Revision {
@@ -113,13 +144,8 @@ func revisionOf(o *catalog.Object) *kindspb.Revision {
 }
 
 // listing completes a listing with its objects and their statuses.
-func (o *Service) listing(l *Listing, objects []*catalog.Object) *Listing {
+func (o *Service) listing(l *Listing, from Stored) *Listing {
 	h := o.handlerOf(l.Kind)
-	from := o.Store().stored(l.Kind, objects)
-	for _, name := range l.Names {
-		from.Sets = slices.DeleteFunc(from.Sets, func(set *catalog.EndpointSet) bool { return set.Service.String() != name })
-		from.Objects = slices.DeleteFunc(from.Objects, func(o *catalog.Object) bool { return h.byKey && !strings.HasSuffix(o.Name, name) })
-	}
 	l.Objects = h.List(o.Store(), l.Kind, from)
 	l.Statuses = Statuses{}
 	if l.FromClusters && h.byKey { // the copies of other kinds are not in the form of their specs

@@ -21,10 +21,8 @@ import (
 // It merges the region's Raft state, where local writes appear first, with the catalog, which has the writes of other regions.
 func (s *Store) All(kinds ...catalog.ObjectKind) []*catalog.Object {
 	known := s.Catalog.Objects(kinds...)
-	var own []*catalog.Object
-	s.Raft.Read(func(st *state.State) { own = st.Objects(kinds...) })
 	all := make([]*catalog.Object, 0, len(known))
-	for _, o := range own {
+	for _, o := range s.allInRaft(kinds...) {
 		for len(known) > 0 && catalog.CompareObjects(known[0], o) < 0 {
 			all = append(all, known[0])
 			known = known[1:]
@@ -63,20 +61,14 @@ func Living(objects []*catalog.Object, kind catalog.ObjectKind) []*catalog.Objec
 // NameOf returns the name of an object, for [Page].
 func NameOf(o *catalog.Object) string { return o.Name }
 
-// AllAs returns the objects that this replica knows. If consistent is set, it returns the region's
-// Raft state with every write that was acknowledged before the call. That leaves out writes of other
-// regions that this region has not adopted yet, because each replica receives those at a different
-// time.
-func (s *Store) AllAs(ctx context.Context, consistent bool, kinds ...catalog.ObjectKind) ([]*catalog.Object, error) {
-	if !consistent {
-		return s.All(kinds...), nil
-	}
-	if err := s.Proposer.CatchUp(ctx); err != nil {
-		return nil, apierror.Refused(err)
-	}
-	var agreed []*catalog.Object
-	s.Raft.Read(func(st *state.State) { agreed = st.Objects(kinds...) })
-	return agreed, nil
+func (s *Store) allInRaft(kinds ...catalog.ObjectKind) (all []*catalog.Object) {
+	s.Raft.Read(func(st *state.State) { all = st.Objects(kinds...) })
+	return all
+}
+
+func (s *Store) inRaft(key catalog.ObjectKey) (o *catalog.Object) {
+	s.Raft.Read(func(st *state.State) { o = st.Object(key) })
+	return o
 }
 
 // Get returns an object that is not deleted, or an error that suggests existing names.
@@ -128,8 +120,9 @@ func (s *Store) Write(ctx context.Context, key catalog.ObjectKey, spec any) (*ca
 // Adopt makes this region hold the winning version of an object, if another region has written that. It fails if the
 // region rejects that version, because a later write would be acknowledged and then lost.
 func (s *Store) Adopt(ctx context.Context, key catalog.ObjectKey) error {
-	unseen := s.unseen(key)
-	if unseen == nil {
+	held := s.inRaft(key)
+	unseen := newer(held, s.Catalog.Object(key))
+	if unseen == held {
 		return nil
 	}
 	result, err := s.Propose(ctx, &state.MergeObjects{Objects: []catalog.Object{*unseen}})
@@ -144,16 +137,6 @@ func (s *Store) Adopt(ctx context.Context, key catalog.ObjectKey) error {
 		no := report.Refused[0]
 		message := fmt.Sprintf("%s was last written in region %s, and this region rejects that version: %s", no.ObjectKey, no.Region, no.Reason)
 		return apierror.Refused(&state.Error{Code: state.ErrClock.Code, Message: message})
-	}
-	return nil
-}
-
-// unseen returns the winning version of an object if this region's Raft state lacks it.
-func (s *Store) unseen(key catalog.ObjectKey) *catalog.Object {
-	var held *catalog.Object
-	s.Raft.Read(func(st *state.State) { held = st.Object(key) })
-	if o := s.Catalog.Object(key); o != nil && (held == nil || o.Version.Compare(held.Version) > 0) {
-		return o
 	}
 	return nil
 }
@@ -180,9 +163,7 @@ func WriteIfChanged[T any](ctx context.Context, s *Store, key catalog.ObjectKey,
 
 // winner returns the version of one object that [Store.All] has, or nil.
 func (s *Store) winner(key catalog.ObjectKey) *catalog.Object {
-	var own *catalog.Object
-	s.Raft.Read(func(st *state.State) { own = st.Object(key) })
-	return newer(s.Catalog.Object(key), own)
+	return newer(s.Catalog.Object(key), s.inRaft(key))
 }
 
 // StrictJSON reads one JSON value without unknown fields.

@@ -142,15 +142,20 @@ func (s *Store) AwaitCatalog(ctx context.Context) {
 	_ = s.Raft.AwaitCatalog(ctx, s.Catalog)
 }
 
+// clusters returns the names of those in this region.
+func (s *Store) clusters() (names []string) {
+	s.Raft.Read(func(st *state.State) {
+		for _, c := range st.Clusters() {
+			names = append(names, c.Name)
+		}
+	})
+	return names
+}
+
 // Cluster returns the named cluster, or the replica's own by default. It must belong to this region.
 func (s *Store) Cluster(name string) (string, error) {
 	name = cmp.Or(name, s.Self.Cluster)
-	var known []string
-	s.Raft.Read(func(st *state.State) {
-		for _, c := range st.Clusters() {
-			known = append(known, c.Name)
-		}
-	})
+	known := s.clusters()
 	if slices.Contains(known, name) {
 		return name, nil
 	}

@@ -38,7 +38,11 @@ func displacementWarnings(c *catalog.Catalog, objects []*traffic.Object) map[tra
 func (d *displacements) index(objects []*traffic.Object) {
 	routed := map[traffic.Name][]traffic.Name{}
 	inNamespace := map[string][]traffic.Name{}
-	for _, status := range d.catalog.TrafficStatuses() {
+	var all []traffic.Status
+	if slices.ContainsFunc(objects, func(o *traffic.Object) bool { return len(o.TargetRoutes()) > 0 || o.CoversNamespace() }) {
+		all = d.catalog.TrafficStatuses()
+	}
+	for _, status := range all {
 		object := traffic.Name{Namespace: status.Origin.Namespace, Name: status.Origin.Name}
 		if status.Origin.Kind == traffic.TelemetryPolicy {
 			inNamespace[object.Namespace] = append(inNamespace[object.Namespace], status.Service)

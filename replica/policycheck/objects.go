@@ -90,6 +90,10 @@ func (o Objects) addWarnings(ctx context.Context, outcome objectapi.Outcome) {
 		s.AwaitCatalog(ctx)
 	}
 	displaced := displacementWarnings(s.Catalog, objects)
+	var only []string
+	if len(changes) == 1 { // many statuses are found sooner among all
+		only = []string{changes[0].Name}
+	}
 	statuses := map[*kinds.Kind]objectapi.Statuses{}
 	for i, c := range changes {
 		if objects[i].Kind.Is(traffic.CategoryGrant) {
@@ -97,7 +101,7 @@ func (o Objects) addWarnings(ctx context.Context, outcome objectapi.Outcome) {
 		}
 		if statuses[c.Kind] == nil {
 			statuses[c.Kind] = objectapi.Statuses{}
-			o.trafficStatuses(s, &objectapi.Listing{Kind: c.Kind, Statuses: statuses[c.Kind]})
+			o.trafficStatuses(s, &objectapi.Listing{Kind: c.Kind, Names: only, Statuses: statuses[c.Kind]})
 			markExpiredFaults(s, c.Kind, statuses[c.Kind])
 		}
 		problems := statuses[c.Kind][objectapi.ID{Name: c.Name}].GetProblems()

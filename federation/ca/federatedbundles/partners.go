@@ -70,7 +70,7 @@ func listTrustDomainObjects(s *objectapi.Store, _ *kinds.Kind, from objectapi.St
 }
 
 func (s Partners) foreign() []bundle.Foreign {
-	return bundle.ForeignOf(s.TrustDomain, s.All(), s.Known.Regions())
+	return bundle.ForeignOf(s.TrustDomain, s.All(bundle.KindTrustDomain, bundle.KindFetched), s.Known.Regions())
 }
 
 // PutTrustDomain adds or updates a foreign trust domain. It fetches the bundle first, so that a wrong configuration is reported at once.

@@ -29,7 +29,7 @@ func (s *Server) WatchServices(r *livepb.ServicesRequest, stream grpc.ServerStre
 	if len(r.GetSearch()) > maxSearchBytes || r.GetLimit() > maxRows {
 		return status.Errorf(codes.InvalidArgument, "expected a search of at most %d bytes and a limit of at most %d", maxSearchBytes, maxRows)
 	}
-	if _, known := measureOf(r.GetSort()); !known {
+	if measures[cmp.Or(r.GetSort(), "health")] == nil {
 		return status.Errorf(codes.InvalidArgument, "expected health, name, requests, errors, p50, p95 or p99 to sort by, found %.50q", r.GetSort())
 	}
 	return follow(s, stream, func(latest *snapshot) *livepb.ServiceList {

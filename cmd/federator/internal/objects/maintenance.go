@@ -128,24 +128,16 @@ func (c commands) stopMaintenanceCmd() *cobra.Command {
 
 func (c commands) maintenanceEntries(ctx context.Context) (entries []maintenance.Entry, err error) {
 	err = c.call(ctx, func(ctx context.Context, agent kindspb.ObjectsClient) error {
-		request := &kindspb.ListRequest{Kind: maintenancerun.KindName, Consistent: true}
-		for {
-			page, err := agent.List(ctx, request)
-			if err != nil {
-				return err
+		const consistent, fromClusters = true, false
+		found, err := c.fetch(ctx, agent, []kinds.Object{{Kind: c.kinds.Named(maintenancerun.KindName)}}, "", consistent, fromClusters)
+		for _, o := range found {
+			e := maintenance.Entry{Name: o.Name}
+			if err := json.Unmarshal(o.Spec, &e.Spec); err != nil {
+				return fmt.Errorf("cannot read %s: %w", o, err)
 			}
-			for _, o := range page.GetObjects() {
-				e := maintenance.Entry{Name: o.GetName()}
-				if err := json.Unmarshal(o.GetSpec(), &e.Spec); err != nil {
-					return fmt.Errorf("cannot read maintenance/%s: %w", e.Name, err)
-				}
-				entries = append(entries, e)
-			}
-			request.After = page.GetNextPage()
-			if request.GetAfter() == "" {
-				return nil
-			}
+			entries = append(entries, e)
 		}
+		return err
 	})
 	return entries, err
 }
