@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -244,15 +245,10 @@ func TestEmergencyCases(t *testing.T) {
 			f.restoreAmongStrangers(atNewAddress)
 		}},
 		{"the authority region is restored at a new address, from before the second region", []int{1}, func(f *simFederation) {
-			f.takeBackup(f.node(1, 1))
-			must.OK(f.t, f.joinRegion(f.node(1, 1)))
-			f.wait(10 * time.Second)
-			f.restore(f.regions[0], atNewAddress)
-			f.wait(time.Minute)
-			f.awaitAgreement()
-			if record := f.node(1, 1).region.Record("r2"); record == nil || record.Removed {
-				f.t.Error("r2 is no member")
-			}
+			f.restoreFromBeforeTheJoin(atNewAddress)
+		}},
+		{"the authority region is restored at its address, from before the second region", []int{1}, func(f *simFederation) {
+			f.restoreFromBeforeTheJoin(atOldAddress)
 		}},
 		{"a removed region tells the restored authority region of a root that no member has", []int{1, 1}, func(f *simFederation) {
 			f.takeBackup(f.node(1, 1))
@@ -593,6 +589,31 @@ func (f *simFederation) restoreAmongStrangers(newAddress bool) {
 	f.wait(10 * time.Second)
 	f.loseRegion(f.regions[0])
 	f.restore(f.regions[1], newAddress)
+}
+
+// restoreFromBeforeTheJoin restores r1 from a backup in which it is alone. Only r2 has what r1 wrote afterwards, and none of that may be lost.
+func (f *simFederation) restoreFromBeforeTheJoin(newAddress bool) {
+	first := f.node(1, 1)
+	must.OK(f.t, f.applyPolicy(first, "shop/changed"))
+	must.OK(f.t, f.applyPolicy(first, "shop/deleted"))
+	f.takeBackup(first)
+	must.OK(f.t, f.joinRegion(first))
+	must.OK(f.t, f.applyPolicy(first, "shop/changed"))
+	must.OK(f.t, f.deletePolicy(first, "shop/deleted"))
+	must.OK(f.t, f.applyPolicy(first, "shop/created"))
+	f.wait(10 * time.Second)
+	want := writtenByOperators(first.catalog.Objects())
+	f.restore(f.regions[0], newAddress)
+	f.wait(time.Minute)
+	f.awaitAgreement()
+	if record := f.node(1, 1).region.Record("r2"); record == nil || record.Removed {
+		f.t.Error("r2 is no member")
+	}
+	for _, n := range f.running() {
+		if got := writtenByOperators(n.catalog.Objects()); !maps.Equal(got, want) {
+			f.t.Errorf("%s has the objects %v, want %v", n, got, want)
+		}
+	}
 }
 
 // TestLostCluster plays the loss of one cluster of r1, which has three replicas. loseCluster requires the failover.

@@ -44,7 +44,8 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 		if changed, waiting, err = d.tendTombstones(ctx, changed, members, synced); err != nil {
 			return now, err
 		}
-		if synced && !slices.ContainsFunc(changed, func(o catalog.Object) bool { return o.Version.Region == self }) {
+		// A region that is alone in its backup has asked nobody. The regions that joined later may still appear with its later writes.
+		if synced && len(members) > 1 && !slices.ContainsFunc(changed, func(o catalog.Object) bool { return o.Version.Region == self }) {
 			d.complete.Store(epoch) // no other region has an object of this region that is missing here
 		}
 		merge.Objects = firstObjects(d.worthAdopting(changed)) // the rest follows in the next run
