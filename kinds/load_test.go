@@ -59,6 +59,7 @@ var invalidFiles = map[string]string{
 	policy + "spec: {}\n---\n" + policy + "spec: {}\n":                                     "f:6: resolutionpolicy/shop/checkout is defined twice",
 	header("ResolutionPolicy", "name: checkout") + "spec: {}\n":                            "f:3: metadata.namespace: expected",
 	header("ResolutionPolicy", "name: default") + "spec: {service: a}\n":                   "f:4: spec.service: a policy for one service requires",
+	policy + "spec: {service: shop/web}\n":                                                 `f:4: spec.service: expected only the name, such as "web"`,
 	header("DrillGate", "name: a, namespace: b") + "spec: {operators: [a]}\n":              "f:3: metadata.namespace: a DrillGate has no namespace",
 	header("ExportRule", "name: a") + "spec: {services: [a/b]}\n":                          "f:4: spec.clusters: expected a value",
 	header("MTLSPolicy", "name: a, namespace: b") + "spec:\n  callers: []\n":               "f:5: mtlspolicy/b/a: callers: the list is empty",

@@ -87,7 +87,9 @@ func readPolicy(d *Document) catalog.Policy {
 	if !d.OK() {
 		return p
 	}
-	if namespace, name, ok := strings.Cut(d.Name, "/"); ok && s.Service != "" {
+	if namespace, name, ok := strings.Cut(s.Service, "/"); ok {
+		d.Fail(Locate(d.Spec, []string{"service"}), "spec.service: expected only the name, such as %.63q; put %.63q into metadata.namespace", name, namespace)
+	} else if namespace, name, ok := strings.Cut(d.Name, "/"); ok && s.Service != "" {
 		d.Name = namespace + "/" + s.Service
 		if name != s.Service {
 			d.warnAt(Locate(d.Spec, []string{"service"}), "the policy is named after spec.service, so metadata.name "+name+" is not used")

@@ -78,7 +78,7 @@ func (a *Registry) RemoveFor(ctx context.Context, id identity.ID, req *pb.Remove
 }
 
 func errAnswers(region string) error {
-	return fmt.Errorf("the replicas of region %s still answer: stop them first, or confirm with --force in most of the other regions; a removed region can come back only by joining again", region)
+	return fmt.Errorf("the replicas of region %s still answer: stop them and wait ten seconds, or confirm with --force in most of the other regions; a removed region can come back only by joining again", region)
 }
 
 func (a *Registry) removeHere(ctx context.Context, region string, meta state.Meta) (*catalog.Region, error) {

@@ -51,6 +51,9 @@ func (a *Admission) Check(ctx context.Context, j enroll.Admission) error {
 			Region: j.Replica.Region, Cluster: j.Replica.Cluster, Name: j.Replica.Name, PublicKey: j.Replica.PublicKey, Founding: founding,
 		})
 	})
+	if err != nil && !founding {
+		err = fmt.Errorf("%w. Only if that region is permanently lost, restore its backup, or first run: federator region delete %s", err, approver)
+	}
 	if err != nil {
 		return fmt.Errorf("%w: region %s must approve the join, and did not answer: %w", enroll.ErrUnavailable, approver, err)
 	}

@@ -33,7 +33,7 @@ func (s *Server) RemoveRegion(ctx context.Context, r *pb.RemoveRegionRequest) (*
 		return nil, apierror.Unmet("OTHER_EPOCH", "region %s is now in epoch %d, not %d, because it was created again or recovered; check federator status before you repeat the command", name, record.Epoch, r.GetEpoch())
 	}
 	if !r.GetForce() && s.hasLiveReplica(name) {
-		return nil, apierror.Unmet("STILL_ANSWERS", "the replicas of region %s still answer: stop them first, or confirm with --force in most of the other regions. A removed region can return only by joining again", name)
+		return nil, apierror.Unmet("STILL_ANSWERS", "the replicas of region %s still answer: stop them and wait ten seconds, or confirm with --force in most of the other regions. A removed region can return only by joining again", name)
 	}
 	removed, err := s.Config.RemoveRegion(ctx, name, s.callers().Actor(ctx), s.callers().Origin(ctx), r.GetForce())
 	if err != nil {

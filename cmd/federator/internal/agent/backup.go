@@ -124,7 +124,7 @@ func (a *app) verifyBackup(path, keyFile string) error {
 	keyNote := "the key in " + keyFile + " decrypts its secrets, so it can be restored on a new machine"
 	if keyFile == "" {
 		keyNote = "it is encrypted to " + cmp.Or(strings.Join(recipients, ", "), "recipients that it does not name") +
-			"; to verify them too, pass --key-file"
+			"; to verify its content too, pass --key-file"
 	}
 	result := map[string]any{
 		"trustDomain": m.TrustDomain, "region": m.Region, "taken": m.Taken, "recipients": recipients, "secretsVerified": keyFile != "",

@@ -61,7 +61,8 @@ The exit code is 3 if a replica of the region still runs. Stop it before you sta
 }
 
 // clientAdvice takes the peer address of the restored replica.
-const clientAdvice = `if no replica of the region had this address before, its clients do not find it:
+const clientAdvice = `if federator status then lacks a region that joined after the backup, first run: federator region locate HOST:PORT
+if no replica of the region had this address before, its clients do not find it:
   machines that register or fetch certificates: restart federator there with --agent %[1]s
     their endpoints stay in the answers meanwhile, also those that are newer than the backup; restart all within an hour of the first
   DNS forwarders and resolvers: give them this replica's DNS address
