@@ -88,7 +88,8 @@ func (f *simFederation) completeLocate(p prescription, text string) prescription
 		return p
 	}
 	for _, other := range f.running() {
-		isKnown := slices.ContainsFunc(restored.members.Of(other.home.name), func(r catalog.Replica) bool { return r.PeerAddress == other.place.PeerAddress })
+		isThere := func(r catalog.Replica) bool { return r.PeerAddress == other.place.PeerAddress }
+		isKnown := slices.ContainsFunc(restored.members.Of(other.home.name), isThere)
 		if other.home != restored.home && !isKnown && !other.certs.IsRevoked() && (p.at == nil || other.authority.IsOurs()) {
 			p.at = restored
 			p.words[len(p.words)-1] = other.place.PeerAddress

@@ -156,7 +156,8 @@ func (r *Report) sanitized() *Report {
 	out.Regions, out.Events = slices.Clone(r.Regions), slices.Clone(r.Events)
 	for i := range out.Regions {
 		region := &out.Regions[i]
-		region.Reason, region.Why = stripControls(region.Reason), printable(region.Why)
+		region.Reason = stripControls(region.Reason)
+		region.Why = printable(region.Why)
 	}
 	for i := range out.Events {
 		out.Events[i].What = stripControls(out.Events[i].What)

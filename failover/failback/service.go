@@ -111,7 +111,8 @@ func summarize(services []*catalog.Service, cond *catalog.Conditions, accept fun
 					g.clients[region] = true
 				}
 			}
-			g.failed, g.until = wait.Latest(g.failed, h.Failed), wait.Latest(g.until, h.Until)
+			g.failed = wait.Latest(g.failed, h.Failed)
+			g.until = wait.Latest(g.until, h.Until)
 		}
 	}
 	var out []*evacuationpb.Hold

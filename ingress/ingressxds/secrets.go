@@ -83,7 +83,9 @@ func (b *build) addAuthorities(owner, pem string, in traffic.Name) string {
 		trusted.TrustedCa = inline([]byte(pem))
 	case in != traffic.Name{}:
 		dir := b.filesOf(in)
-		owner, trusted.TrustedCa, trusted.WatchedDirectory = in.String(), translate.InFile(path.Join(dir.GetPath(), "ca.crt")), dir
+		owner = in.String()
+		trusted.TrustedCa = translate.InFile(path.Join(dir.GetPath(), "ca.crt"))
+		trusted.WatchedDirectory = dir
 	default:
 		owner, trusted.TrustedCa = "system", translate.InFile(path.Clean(b.systemRoots()))
 	}

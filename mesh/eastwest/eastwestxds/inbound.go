@@ -86,7 +86,8 @@ func tunnelRoutes(peers ir.GatewayPeers, withSidecars []string, trustDomain stri
 	degraded.ResponseHeadersToAdd = []*corev3.HeaderValueOption{{Header: &corev3.HeaderValue{Key: "x-envoy-degraded", Value: "true"}}}
 	routes := []*routev3.Route{degraded, envoy.DirectResponse(envoy.GetRequests(tunnel.ReadyPath), http.StatusOK, "ready")}
 	for _, region := range peers.Local {
-		probe := envoy.AnyTunnel(translate.HasHeader(":authority", translate.Matcher(tunnel.PathAuthority)), translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region)))
+		probe := envoy.AnyTunnel(translate.HasHeader(":authority", translate.Matcher(tunnel.PathAuthority)),
+			translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region)))
 		routes = append(routes, &routev3.Route{Match: probe, Action: &routev3.Route_DirectResponse{DirectResponse: &routev3.DirectResponseAction{Status: http.StatusOK}}})
 	}
 	early := &routev3.HeaderMatcher{Name: tunnel.AttemptHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_RangeMatch{RangeMatch: &typev3.Int64Range{Start: 1, End: refusedAttempts + 1}}}

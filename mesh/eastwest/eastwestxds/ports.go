@@ -66,7 +66,8 @@ func probeRoutes(peers ir.GatewayPeers) *routev3.RouteConfiguration {
 		action.RetryPolicy.RetryOn = "connect-failure,refused-stream,reset"
 		action.RetryPolicy.RetryPriority = nil
 		action.RetryPolicy.NumRetries = wrapperspb.UInt32(tunnelAttempts - 1)
-		routes = append(routes, &routev3.Route{Match: envoy.AnyTunnel(translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region))), Action: &routev3.Route_Route{Route: action}})
+		match := envoy.AnyTunnel(translate.HasHeader(tunnel.RegionHeader, translate.Matcher(region)))
+		routes = append(routes, &routev3.Route{Match: match, Action: &routev3.Route_Route{Route: action}})
 	}
 	return translate.ForAnyHost(ProbeName, append(routes, envoy.DirectResponse(envoy.AnyTunnel(), http.StatusNotFound, "expected a region of another network in the header "+tunnel.RegionHeader))...)
 }
