@@ -331,7 +331,9 @@ func (v *View) checkEpoch() []feature.Problem {
 	}
 	if v.About.NeedsEpoch {
 		locate := ""
-		isMissed := func(r *RegionView) bool { return (r.Authority || r.designated) && !r.Own && r.Reach != catalog.Reachable }
+		isMissed := func(r *RegionView) bool {
+			return (r.Authority || r.designated) && !r.Own && r.Reach != catalog.Reachable
+		}
 		if v.Conditions.Isolated || slices.ContainsFunc(v.Regions, isMissed) {
 			locate = "If regions have joined or moved since the backup, pass the peer address of one: federator region locate HOST:PORT. "
 		}
