@@ -22,9 +22,9 @@ func SkipsWrites() Mutant {
 // AnswersFromMemory answers consistent reads with what the replica happens to know.
 func AnswersFromMemory() Mutant {
 	return Mutant{
-		Name: "answers-from-memory", File: "federation/objectapi/objects.go",
-		Old: "\tif err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, apierror.Refused(err)\n\t}\n\tvar agreed",
-		New: "\tif MUTATED {\n\t} else if err := s.Proposer.CatchUp(ctx); err != nil {\n\t\treturn nil, apierror.Refused(err)\n\t}\n\tvar agreed",
+		Name: "answers-from-memory", File: "federation/objectapi/list.go",
+		Old: "\tif r.GetConsistent() {\n\t\tif err := s.Proposer.CatchUp(ctx); err != nil {",
+		New: "\tif r.GetConsistent() {\n\t\tif MUTATED {\n\t\t} else if err := s.Proposer.CatchUp(ctx); err != nil {",
 		Why: "a read that asked to be consistent is answered without asking the leader, so that a follower that lags returns what was overwritten",
 	}
 }
