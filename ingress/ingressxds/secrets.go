@@ -87,7 +87,8 @@ func (b *build) addAuthorities(owner, pem string, in traffic.Name) string {
 		trusted.TrustedCa = translate.InFile(path.Join(dir.GetPath(), "ca.crt"))
 		trusted.WatchedDirectory = dir
 	default:
-		owner, trusted.TrustedCa = "system", translate.InFile(path.Clean(b.systemRoots()))
+		owner = "system"
+		trusted.TrustedCa = translate.InFile(path.Clean(b.systemRoots()))
 	}
 	return b.addSecret(&tlsv3.Secret{Name: "authorities/" + owner, Type: &tlsv3.Secret_ValidationContext{ValidationContext: trusted}})
 }
