@@ -99,8 +99,11 @@ func (r *trust) openDirectory(log *slog.Logger) (err error) {
 	// The tracker follows changes of the machine's address, unless the advertised addresses are set explicitly.
 	// A pod's always count as set, because they may be unreachable from inside the pod.
 	r.addrs.Configured = r.pod != nil || r.cfg.Advertise.Peer != "" || r.cfg.Advertise.Gossip != ""
-	if r.pod == nil {
-		r.addrs.At = r.info.Replica // the tracker keeps the machine's current addresses in this copy
+	r.addrs.At = r.info.Replica // the tracker keeps the machine's current addresses in this copy, which the replica announces
+	if r.pod != nil {
+		// The siblings test only a pair of addresses, and may be unable to reach a pod's from inside the cluster. They need the
+		// peer address to find a pod that has moved while the region has no leader.
+		r.addrs.At.GossipAddress = ""
 	}
 	if !r.addrs.Configured {
 		_, _ = r.addrs.LocateSelf() // an error can be ignored, because the tracker tries again every second

@@ -365,6 +365,36 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 	c.awaitCleanup()
 }
 
+// One voter is down, and another restarts at a new address. Storing that address needs its own vote. These pods have no DNS names,
+// as when the cluster's DNS is down.
+func TestPodThatTheQuorumNeedsIsFoundAtItsNewAddress(t *testing.T) {
+	suite.Long.Require(t)
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.allowTrustDomainCreation()
+	pods := []*runningPod{c.start(0, "disk-0"), c.start(1, "disk-1"), c.start(2, "disk-2")}
+	for _, p := range pods {
+		p.awaitMembers(pods...)
+		p.awaitAllVoters()
+	}
+	pods[1].stopAndWait()
+	pods[2].stopAndWait()
+	pods[2] = c.start(2, "disk-2") // its new address is an entry that the second pod lacks, which therefore cannot be elected
+	pods[0].awaitMembers(pods...)
+	pods[2].stopAndWait()
+	await.Until(c, 30*time.Second, "the quorum to be lost", func() error {
+		return pods[0].ask(func(ctx context.Context, client pb.OperatorClient) error {
+			status, err := client.Status(ctx, &pb.StatusRequest{})
+			if leader := status.GetRaft().GetLeader(); leader != "" {
+				return fmt.Errorf("%s leads", leader)
+			}
+			return err
+		})
+	})
+	pods[1] = c.start(1, "disk-1")
+	pods[0].awaitMembers(pods...)
+}
+
 // The only pod creates the trust domain, and restarts on an empty volume. It must wait for a join token, although the ConfigMap
 // that asked for the trust domain still exists.
 func TestLostVolumeCreatesNoSecondTrustDomain(t *testing.T) {
