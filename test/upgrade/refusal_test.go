@@ -35,6 +35,11 @@ func (b refusalBuilds) oldRegion(t *testing.T) {
 	exchange(f, west, east, "before")
 	exchange(f, west, east, "deleted")
 
+	f.Use(b.current)
+	steps := f.Run("check", "--upgrade", "--socket", west.Sock).Fails(t, 3)
+	must.OK(t, contains(steps.Out, "replica east/east-0", refusal))
+	f.Use(b.tooOld)
+
 	// The old region is down while the new one writes, and then writes while it is refused.
 	east.Stop()
 	replace(f, west, b.current)

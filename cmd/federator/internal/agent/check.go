@@ -24,7 +24,7 @@ import (
 )
 
 func (a *app) checkCmd() *cobra.Command {
-	var verbose bool
+	var verbose, upgrade bool
 	var patience time.Duration
 	var probing probeFlags
 	cmd := &cobra.Command{
@@ -45,7 +45,10 @@ sends the queries of a client to a resolver.
 With --probe and --context, pods try real calls instead. In a temporary namespace of each
 cluster, a pod resolves a clusterset name and calls a service in every given cluster. Where
 sidecars are enabled, an injected pod does the same over mTLS. The first step that fails is
-reported.`,
+reported.
+
+With --upgrade, it lists instead what you must change before you upgrade the replicas to
+the release of this program. Run it in each region, or with --context for each cluster.`,
 		Example: "  federator check --wait 2m\n  federator check --probe --probe-resolver system\n  federator check --context us-west --context eu-central --probe",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := probing.validate(cmd.Flags(), a.Connection.Contexts); err != nil {
@@ -54,7 +57,13 @@ reported.`,
 			if patience < 0 {
 				return usage.Errorf("--wait %s: expected a time such as 2m", patience)
 			}
+			if upgrade && probing.enabled {
+				return usage.Errorf("--upgrade and --probe exclude each other")
+			}
 			found, err := untilClean(cmd.Context(), patience, func() (*pb.CheckResponse, error) {
+				if upgrade {
+					return a.checkUpgrade(cmd)
+				}
 				if len(a.Connection.Contexts) > 0 {
 					return a.checkClusters(cmd, probing)
 				}
@@ -72,6 +81,7 @@ reported.`,
 	}
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show effects in full, and list each check: passed (✓), a warning (!), an error (✗) or skipped (-)")
 	cmd.Flags().DurationVar(&patience, "wait", 0, "check again for up to this long, until there is no warning or error, and print the last result")
+	cmd.Flags().BoolVar(&upgrade, "upgrade", false, "list what must change before the replicas are upgraded to this program's release")
 	probing.register(cmd.Flags())
 	return cmd
 }
