@@ -198,7 +198,7 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 	err = a.Print(started, func(p *output.Printer) {
 		if plan != nil {
 			plan.Groups, plan.Unlisted = nil, 0 // only --dry-run lists the services
-			printEvacuationPlan(p, plan)
+			printEvacuationPlan(p, plan, "WARNING") // the evacuation has started despite them
 			if f.percent < 100 && len(plan.Findings) > 0 {
 				p.Line("these findings are about moving all of the traffic, and not only %v %%", f.percent)
 			}
@@ -239,7 +239,7 @@ func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsCli
 		}{plan, response.GetNotFollowedBy()})
 	} else {
 		err = a.Print(response, func(p *output.Printer) {
-			printEvacuationPlan(p, plan)
+			printEvacuationPlan(p, plan, "ERROR")
 			p.Gap()
 			warnOfRegions(p, response.GetNotFollowedBy())
 			noteWhatStays(p, plan.Scope)
@@ -260,13 +260,14 @@ func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsCli
 	return err
 }
 
-func printEvacuationPlan(p *output.Printer, plan *drill.Plan) {
+// printEvacuationPlan prints the loads and the findings. severe is the heading of the findings that would block a drill.
+func printEvacuationPlan(p *output.Printer, plan *drill.Plan, severe string) {
 	printLoads(p, plan, "evacuated")
 	p.Gap()
 	for _, f := range plan.Findings {
 		heading := "WARNING"
 		if f.Severity == drill.Blocks {
-			heading = "ERROR"
+			heading = severe
 		}
 		printFinding(p, heading, f)
 	}
@@ -317,7 +318,10 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 				p.Line("note: %s", text)
 			}
 		}
-		p.Line("SHARE is the part of the answers that leads elsewhere. REQ/S and OPEN are what still arrives; + means at least.")
+		if slices.ContainsFunc(all, showsShare) {
+			p.Line("SHARE is the part of the answers that leads elsewhere.")
+		}
+		p.Line("REQ/S and OPEN are what still arrives; + means at least.")
 	})
 }
 
@@ -357,7 +361,7 @@ func ShowEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo) {
 }
 
 func showEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo, hasTraffic bool) {
-	hasShares := slices.ContainsFunc(evacuations, func(e *pb.EvacuationInfo) bool { return e.GetScope() != nil || e.GetMovesNothing() })
+	hasShares := slices.ContainsFunc(evacuations, showsShare)
 	row := func(scope, share, requests, open string, rest ...any) {
 		cells := []any{scope}
 		if hasShares {
@@ -383,6 +387,9 @@ func showEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo, hasTra
 			output.Remark(e.GetReason()), output.Yes(e.GetForced()), output.Remark(e.GetIgnored()))
 	}
 }
+
+// showsShare reports whether an evacuation needs the column SHARE. That of a whole region moves everything at once.
+func showsShare(e *pb.EvacuationInfo) bool { return e.GetScope() != nil || e.GetMovesNothing() }
 
 // movedLabel says how much of the traffic has moved so far.
 func movedLabel(e *pb.EvacuationInfo) string {
