@@ -20,6 +20,7 @@ const (
 // The codes of the findings about the place to which the traffic would go.
 const (
 	StandbyFails    = "standby-fails"    // a test request fails there
+	StandbyUntested = "standby-untested" // the region that made the plan cannot send it
 	OutsideStranded = "outside-stranded" // the DNS provider does not reach its ingress
 )
 

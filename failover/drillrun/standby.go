@@ -47,8 +47,8 @@ func (t *standbyTests) follow(ctx context.Context, r *Runner, drills []catalog.D
 		case !isGuarded:
 		case result == nil && v.State == catalog.DrillPending:
 			result = &standbyResult{done: true}
-			if len(r.standbysOf(v.Drill))+len(r.withProviders(v.Drill)) > 0 {
-				result = t.start(func() []drill.Finding { return r.TestStandbys(ctx, v.Drill) })
+			if moved, _ := r.withTestRequests(v.Drill); len(moved)+len(r.withProviders(v.Drill)) > 0 {
+				result = t.start(func() []drill.Finding { return r.testStandbys(ctx, v.Drill, moved) })
 			}
 		case keepsUsersAway && isDue:
 			result = t.start(func() []drill.Finding { return r.testProviders(ctx, v.Drill) })
@@ -110,26 +110,63 @@ func blocking(code string, s *catalog.Service, found, do string) drill.Finding {
 	return drill.Finding{Code: code, Severity: drill.Blocks, Subject: "service " + s.Name.String(), Count: 1, Found: found, Do: do}
 }
 
-// standbysOf returns the services with a test request whose traffic an evacuation would move.
-func (r *Runner) standbysOf(d catalog.Drill) (services []*catalog.Service) {
+// withTestRequests returns the services with a test request that have endpoints in the scope of an evacuation. The clients of this
+// region would move for some of them, and not for the others.
+func (r *Runner) withTestRequests(d catalog.Drill) (moved, others []*catalog.Service) {
 	if r.Tests == nil || d.Kind != catalog.DrillEvacuate {
-		return nil
+		return nil, nil
 	}
 	cond := r.Catalog.Conditions()
 	for _, s := range r.Catalog.Services() {
-		if policy, _ := cond.Policy(s.Name); policy.TestRequest != nil && d.Scope.Concerns(s.Name) && movesAway(s, cond, &d) {
-			services = append(services, s)
+		policy, _ := cond.Policy(s.Name)
+		switch {
+		case policy.TestRequest == nil || !d.Scope.Concerns(s.Name):
+		case movesAway(s, cond, &d):
+			moved = append(moved, s)
+		case slices.ContainsFunc(locality.AllBackends(s), d.Scope.Touches):
+			others = append(others, s)
 		}
 	}
-	return services[:min(len(services), testrequests.MaxServices)]
+	return moved, others
 }
 
-// TestStandbys sends the test requests to where the clients of this region would go during a drill. It also
-// checks that the DNS providers reach another region.
-func (r *Runner) TestStandbys(ctx context.Context, d catalog.Drill) []drill.Finding {
+// TestStandbys tests the standbys for a plan. In a drill each region tests for its own clients, but only one region makes a plan.
+// So it also tests the services that it would take over, and warns of those that only another region can test.
+func (r *Runner) TestStandbys(ctx context.Context, d catalog.Drill) (findings []drill.Finding) {
 	world := drill.World{Conditions: r.Catalog.Conditions(), Now: r.Catalog.Now()}
 	during := world.During(d, d.Forced)
-	services := r.standbysOf(d)
+	tested, others := r.withTestRequests(d)
+	var untested []string
+	for _, s := range others {
+		if takesOver(s, during, d.Scope.Region) {
+			tested = append(tested, s)
+		} else if d.Scope.Region != during.Region {
+			untested = append(untested, s.Name.String())
+		}
+	}
+	if len(untested) > 0 {
+		findings = append(findings, drill.Finding{
+			Code: drill.StandbyUntested, Severity: drill.Warns, Subject: "services " + brief.List(untested, 5), Count: len(untested),
+			Found: "no test request was sent, because this region neither moves their traffic nor takes it over",
+			Do:    "repeat this in region " + d.Scope.Region,
+		})
+	}
+	return append(r.testStandbys(ctx, d, tested), findings...)
+}
+
+// takesOver reports whether the local region gets traffic from the clients of a region.
+func takesOver(s *catalog.Service, c *catalog.Conditions, from string) bool {
+	isLocal := func(l locality.Locality) bool { return l.Weight > 0 && l.Region == c.Region }
+	res := locality.Resolve(locality.Input{Service: s, Conditions: c, Client: catalog.Locality{Region: from}})
+	return slices.ContainsFunc(res.Priorities, func(p locality.Priority) bool { return slices.ContainsFunc(p.Localities, isLocal) })
+}
+
+// testStandbys sends the services' test requests to where the clients of this region would go during a drill. It also
+// checks that the DNS providers reach another region.
+func (r *Runner) testStandbys(ctx context.Context, d catalog.Drill, services []*catalog.Service) []drill.Finding {
+	world := drill.World{Conditions: r.Catalog.Conditions(), Now: r.Catalog.Now()}
+	during := world.During(d, d.Forced)
+	services = services[:min(len(services), testrequests.MaxServices)]
 	findings := make([]drill.Finding, len(services))
 	var sending sync.WaitGroup
 	for i, s := range services {
