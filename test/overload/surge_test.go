@@ -83,10 +83,25 @@ func (s server) peakRate(t *testing.T) float64 {
 	return successRate(l.Stop(), start, length)
 }
 
+// floodFiles is how many connections the callers of a flood may hold, so that they fit into a limit of 20,000 open files.
+const floodFiles = 16_000
+
+// slowDown limits the server's CPU, and returns its peak rate. Each call of a flood holds a connection until its deadline, so a
+// fast machine's server gets less CPU than it asks for.
+func (s server) slowDown(t *testing.T) (peak float64) {
+	highest := floodFiles / (10 * callerPatience.Seconds())
+	for milliCPU := s.milliCPU; ; milliCPU = int(0.9 * float64(milliCPU) * highest / peak) {
+		limitCPU(t, s.pid, milliCPU)
+		if peak = s.peakRate(t); peak <= highest {
+			t.Logf("the server has %d millicores", milliCPU)
+			return peak
+		}
+	}
+}
+
 // flood limits the server's CPU, and offers it ten times its peak rate.
 func (s server) flood(t *testing.T) {
-	limitCPU(t, s.pid, s.milliCPU)
-	peak := s.peakRate(t)
+	peak := s.slowDown(t)
 	const length = warmUp + floodLength
 	measured := time.Now().Add(warmUp)
 	done := make(chan load.Outcomes, 1)
