@@ -29,7 +29,7 @@ import (
 	"github.com/federator/federator/test/support/must"
 )
 
-// browser starts a headless Chromium.
+// browser starts a headless Chromium. Only go test's timeout limits it, because the gate gives this package just the CPU that is left.
 func browser(t *testing.T) context.Context {
 	t.Helper()
 	path := ""
@@ -43,14 +43,12 @@ func browser(t *testing.T) context.Context {
 		t.Fatal("expected Chromium in PATH, found none: install the package chromium")
 	}
 	flags := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.UserDataDir(t.TempDir()), chromedp.Flag("disable-component-update", true), chromedp.WSURLReadTimeout(time.Minute))
+		chromedp.UserDataDir(t.TempDir()), chromedp.Flag("disable-component-update", true), chromedp.WSURLReadTimeout(time.Hour))
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), flags...)
 	t.Cleanup(stop)
 	ctx, cancel := chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
 	must.OK(t, chromedp.Do(ctx)) // the first call starts the browser, which runs until ctx ends
-	ctx, cancelTimeout := context.WithTimeout(ctx, 2*time.Minute)
-	t.Cleanup(cancelTimeout)
 	return ctx
 }
 

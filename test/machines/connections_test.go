@@ -92,9 +92,13 @@ func (w site) programs() []program {
 	if out, err := exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "--release", "25", "-d", classes, script("Caller.java")).CombinedOutput(); err != nil {
 		w.Fatalf("javac: %v: %s", err, out)
 	}
+	modules := w.Path("modules")
+	if out, err := exec.Command("python3", "-m", "pip", "install", "--only-binary", ":all:", "--target", modules, "requests==2.34.2").CombinedOutput(); err != nil {
+		w.Fatalf("pip: %v: %s", err, out)
+	}
 	return append(all,
 		program{"Node", keeps, direct("node", script("caller.mjs"), "URL")},
-		program{"Python", keeps, direct("python3", script("caller.py"), "URL")},
+		program{"Python", keeps, direct("env", "PYTHONPATH="+modules, "python3", script("caller.py"), "URL")},
 		program{"Java", caches, direct("java", "-Xmx64m", "-XX:TieredStopAtLevel=1", "-cp", classes, "Caller", "URL")},
 		program{"nginx with a variable", resolves, nginx("set $target TARGET; proxy_pass http://$target;")},
 		program{"HAProxy with resolvers", keeps, haproxy("resolvers federator resolve-prefer ipv4")},

@@ -111,15 +111,17 @@ func (d *discovery) export(region string, addresses []string) {
 	d.fleet.Serve(region, servicesFile(addresses))
 }
 
-// block returns the sample that has a keyword, with the test's replica in the place of both of
-// the manual's, and listening on an address of the test.
+// block returns the sample that has a keyword, with the test's replica in the place of the
+// manual's name servers, and listening on an address of the test.
 func (d *discovery) block(language, keyword, listen string) string {
 	sample := regexp.MustCompile("```" + language + "\n([^`]*" + keyword + "[^`]*)```").FindStringSubmatch(d.read(root + "/docs/clients/runtimes.md"))
 	if sample == nil {
 		d.Fatalf("the manual has no %s sample with %s", language, keyword)
 	}
 	block := strings.NewReplacer(
-		"10.1.0.5:53", d.replica.DNS, "10.1.0.6:53", d.replica.DNS, "bind :80", "bind "+listen, "listen 80", "listen "+listen,
+		"10.1.0.5:53", d.replica.DNS, "10.1.0.6:53", d.replica.DNS, "10.1.0.7:53", d.replica.DNS,
+		"resolver 127.0.0.1", "resolver "+d.replica.DNS, // the suite resolvers has nginx behind Unbound
+		"bind :80", "bind "+listen, "listen 80", "listen "+listen,
 	).Replace(sample[1])
 	if strings.Contains(block, "10.1.0.") {
 		d.Fatalf("the %s sample names a server that is not the test's:\n%s", language, block)
