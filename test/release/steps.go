@@ -190,7 +190,7 @@ func steps() []step {
 		{name: "emergencies", suites: "./replica", computes: true, run: "^Test(Emergencies|Deletions)"},
 		{name: "agents", suites: "e2e leases", waits: true, needs: network},
 		{name: "identities", suites: "identities", needs: slices.Concat(network, []string{"openssl", "softhsm2-util"})},
-		{name: "machines", suites: "machines", waits: true, needs: network},
+		{name: "machines", suites: "machines", waits: true, needs: slices.Concat(ingress, []string{"javac"})},
 		{name: "ingress", suites: "ingress changes", skip: timeLimits, needs: slices.Concat(ingress, []string{"chromium"})},
 		{name: "ingress-faults", suites: "ingress", run: timeLimits, waits: true, needs: tools},
 		{name: "resolvers", suites: "resolvers", waits: true, needs: slices.Concat(network, resolvers)},
@@ -203,6 +203,16 @@ func steps() []step {
 		{name: "packages", suites: "packages", waits: true, needs: slices.Concat(tools, []string{"debootstrap", "rpm", "ip"})},
 		{name: "image", command: "env FEDERATOR_SUITES=full go test -C tools -count=1 -timeout 30m -v ./image", needs: nodes},
 
+		{name: "lab-schedule", suites: "lab", waits: true, skip: "^Test(FederatorKeepsItsPromises|Soak|WrongClocks)", needs: tools},
+		{name: "lab-clocks", suites: "lab", waits: true, run: "^TestWrongClocks", needs: tools},
+		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
+		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
+		{name: "lab-upgrades", suites: "upgrade", needs: tools},
+		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
+		{name: "lab-regions", suites: "regions", needs: network}, // ten replicas and their WAN use about a core
+		{name: "lab-networks", suites: "networks", needs: network},
+
+		// Three clusters leave too little CPU for machines and global-failover, which have ended by now.
 		{name: "clusters-federation", suites: "clusters", skip: strings.Join([]string{withSidecars, conformance, ownClusters, providers, adoption, replacement, plainClient}, "|"), needs: nodes},
 		{name: "clusters-plain-client", suites: "clusters", run: plainClient, needs: nodes},
 		{name: "clusters-replacement", suites: "clusters", run: replacement, needs: nodes},
@@ -217,15 +227,6 @@ func steps() []step {
 		{name: "kube-packages", suites: "./replica ./kube/imports", run: "RealAPIServer", needs: nodes},
 		{name: "controlplane", suites: "controlplane", needs: nodes},
 		{name: "kind", command: "go run ./test/kind"}, // the caller installs Docker and kind
-
-		{name: "lab-schedule", suites: "lab", waits: true, skip: "^Test(FederatorKeepsItsPromises|Soak|WrongClocks)", needs: tools},
-		{name: "lab-clocks", suites: "lab", waits: true, run: "^TestWrongClocks", needs: tools},
-		{name: "lab-controls", suites: "lab/checker internal/network", serial: true, needs: tools},
-		{name: "lab-rotation", suites: "lab/rotation lab/verdicts", needs: slices.Concat(tools, []string{"openssl"})},
-		{name: "lab-upgrades", suites: "upgrade", needs: tools},
-		{name: "lab-rollouts", suites: "rollouts", waits: true, needs: tools},
-		{name: "lab-regions", suites: "regions", needs: network}, // ten replicas and their WAN use about a core
-		{name: "lab-networks", suites: "networks", needs: network},
 
 		// Each of these fills two cores with Envoys, whose calls time out if they get less. By now the steps that wait have ended.
 		{name: "mesh", suites: "mesh encryption", needs: network},
