@@ -51,7 +51,7 @@ type requests struct {
 	unconfirmed []statefulExport
 }
 
-type statefulExport struct{ namespace, name, why string }
+type statefulExport struct{ namespace, name, form, why string }
 
 func unconfirmedExports(ctx context.Context, c *laptop.Cluster, exports []mcsv1beta1.ServiceExport) (found []statefulExport) {
 	stateful := map[string]map[string]string{} // by namespace
@@ -64,9 +64,9 @@ func unconfirmedExports(ctx context.Context, c *laptop.Cluster, exports []mcsv1b
 			stateful[x.Namespace], failures[x.Namespace] = Stateful(ctx, c, x.Namespace)
 		}
 		if err := failures[x.Namespace]; err != nil {
-			found = append(found, statefulExport{x.Namespace, x.Name, err.Error()})
+			found = append(found, statefulExport{x.Namespace, x.Name, x.Annotations[keptname.Annotation], err.Error()})
 		} else if why := stateful[x.Namespace][x.Name]; why != "" {
-			found = append(found, statefulExport{x.Namespace, x.Name, why})
+			found = append(found, statefulExport{x.Namespace, x.Name, x.Annotations[keptname.Annotation], why})
 		}
 	}
 	return found
@@ -109,9 +109,13 @@ func (all requests) Examine(facts *installed.Facts) []feature.Examination {
 	e := feature.Examination{Name: installed.Check}
 	for _, x := range all.unconfirmed {
 		export := "export " + x.name + " -n " + x.namespace
+		confirm := "--keep-name"
+		if x.form == string(catalog.KeptFull) { // the flag alone would change the form
+			confirm += "=full"
+		}
 		e.Note(feature.Warning, codeSharesData, fmt.Sprintf("the name of Service %s/%s to lead only to its own data", x.namespace, x.name),
 			"it also leads to other clusters, and "+x.why,
-			"run "+facts.Federator(export, "--keep-name=off")+"; if all clusters have the same data, confirm that with --keep-name instead")
+			"run "+facts.Federator(export, "--keep-name=off")+"; if all clusters have the same data, confirm that with "+confirm+" instead")
 	}
 	reported := 0
 	for _, x := range all.exports {

@@ -18,6 +18,7 @@ import (
 	mcsfake "sigs.k8s.io/mcs-api/pkg/client/clientset/versioned/fake"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -80,7 +81,7 @@ func TestStatefulFindsServicesWithData(t *testing.T) {
 func TestCheckNamesKeptServicesWithUnconfirmedData(t *testing.T) {
 	export := func(name string, confirmed bool) runtime.Object {
 		x := &mcsv1beta1.ServiceExport{ObjectMeta: inShop(name)}
-		x.Annotations = asking(catalog.KeptOverflow)
+		x.Annotations = asking(catalog.KeptFull)
 		if confirmed {
 			x.Annotations[keptname.SameDataAnnotation] = "true"
 		}
@@ -90,6 +91,10 @@ func TestCheckNamesKeptServicesWithUnconfirmedData(t *testing.T) {
 	cluster := &laptop.Cluster{Core: core, MCS: mcsfake.NewSimpleClientset(export("web", false), export("db", false), export("files", true))}
 	if got := LookAtRequests(t.Context(), cluster).(requests).unconfirmed; len(got) != 1 || got[0].name != "db" {
 		t.Errorf("got %v, want only db", got)
+	}
+	advice := LookAtRequests(t.Context(), cluster).Examine(&installed.Facts{})[0].Problems[0].Action
+	if !strings.Contains(advice, "--keep-name=full") {
+		t.Errorf("got the advice %q, want one that keeps the full form", advice)
 	}
 	core.PrependReactor("list", "pods", func(k8stesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("denied") })
 	if got := LookAtRequests(t.Context(), cluster).(requests).unconfirmed; len(got) != 2 {
