@@ -72,14 +72,14 @@ func darkRegion(p *page) string {
 func overload(p *page) string {
 	const envoy, dns = "^Failed requests: Envoy", "^Failed requests: DNS, keeping"
 	return fmt.Sprintf("From 5 s after [the loss of a region at 70 %% load](%s#losing-a-region-at-70--load), %s of Envoy's requests fail, "+
-		"and %s of those of DNS clients. Without a declared capacity, %s and %s do.",
+		"and %s of those of DNS clients whose demand is declared. Without a declared capacity, %s and %s do.",
 		performancePath, median(p, envoy, "result"), median(p, dns, "result"),
 		leadingFigure(p, p.cell(envoy, "baseline")), leadingFigure(p, p.cell(dns, "baseline")))
 }
 
 func costAtRest(p *page) string {
 	const cpu, memory = "^At rest: millicores of all nine", "^At rest: mean private memory"
-	return fmt.Sprintf("[At rest]%s with 1,000 services, nine replicas use %s millicores together, and %s each. Consul uses %s and %s.",
+	return fmt.Sprintf("[At rest]%s with 1,000 services, nine replicas use %s millicores together, and %s of private memory each. Consul uses %s and %s.",
 		consulLink, median(p, cpu, ownColumn), median(p, memory, ownColumn), median(p, cpu, consulColumn), median(p, memory, consulColumn))
 }
 
@@ -89,7 +89,7 @@ func lostWrites(p *page) string {
 	for _, cell := range scenarios {
 		lost += number(p, p.parts(cell, `^\d+, (\d+)$`)[0])
 	}
-	return fmt.Sprintf("In [%d scenarios](%s#results) of crashes, partitions and damaged disks, %s acknowledged writes were lost.",
+	return fmt.Sprintf("In [%d scenarios](%s#results), which include crashes, partitions and damaged disks, %s acknowledged writes were lost.",
 		len(scenarios), labPath, result.Count.Format(lost))
 }
 

@@ -60,8 +60,8 @@ func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
 		"of 7 runs on 8 cores",
 		"succeed again in 500 ms]",
 		"needs 5 s when tuned, and 10 s with its defaults",
-		"0 % of Envoy's requests fail, and 4.7 % of those of DNS clients. Without a declared capacity, 11 % and 14 % do",
-		"use 240 millicores together, and 45 MiB each. Consul uses 100 and 20 MiB",
+		"0 % of Envoy's requests fail, and 4.7 % of those of DNS clients whose demand is declared. Without a declared capacity, 11 % and 14 % do",
+		"use 240 millicores together, and 45 MiB of private memory each. Consul uses 100 and 20 MiB",
 		"In [2 scenarios]",
 		"3 acknowledged writes were lost",
 	} {
