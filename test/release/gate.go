@@ -12,8 +12,8 @@ import (
 // first for linking, lookup and failover. A step belongs here only if all of them still fit into gateLimit.
 const gateSteps = `full-packages properties predictions properties-new-seed emergencies
 	agents identities machines servers global-failover packages
-	clusters-federation clusters-plain-client clusters-replacement clusters-adoption clusters-oldest kube-oldest kube-packages
-	lab-schedule lab-rotation lab-upgrades lab-rollouts lab-regions lab`
+	clusters-federation clusters-plain-client clusters-losses clusters-replacement clusters-adoption clusters-oldest
+	kube-oldest kube-packages lab-schedule lab-rotation lab-upgrades lab-rollouts lab-regions lab`
 
 // gateLimit is how long the gate may take on two cores, without compilation.
 const gateLimit = 2 * time.Hour

@@ -169,7 +169,8 @@ func steps() []step {
 		conformance  = "^Test(IngressCluster|IPv4Federation)"
 		ownClusters  = "^Test(Expose|Helm|Networks|AnApplicationForIstio)"
 		providers    = "^TestProviders"
-		plainClient  = "^Test(PlainClient|DeadNode|DarkRegion)"
+		plainClient  = "^TestPlainClient"
+		losses       = "^Test(DeadNode|DarkRegion|EitherOfTwoRegions)" // beside their clusters, an import lags too long for the plain client
 		adoption     = "^TestAdoption"
 		replacement  = "^TestRegionOutlives"
 		timeLimits   = "^TestLimitsAndKeysSurvive" // replicas must answer within 200 ms, which the other tests' load prevents
@@ -200,7 +201,7 @@ func steps() []step {
 		{name: "global-failover", suites: "globalfailover", waits: true, needs: slices.Concat(network, acme)},
 		{name: "signals", suites: "monitoring percentiles", serial: true, needs: slices.Concat(tools, []string{"prometheus"})},
 		{name: "ui", suites: "ui", needs: slices.Concat(tools, []string{"chromium"})},
-		{name: "packages", suites: "packages", waits: true, needs: slices.Concat(tools, []string{"debootstrap", "rpm", "ip"})},
+		{name: "packages", suites: "packages", needs: slices.Concat(tools, []string{"debootstrap", "rpm", "ip"})},
 		{name: "image", command: "env FEDERATOR_SUITES=full go test -C tools -count=1 -timeout 30m -v ./image", needs: nodes},
 
 		{name: "lab-schedule", suites: "lab", waits: true, skip: "^Test(FederatorKeepsItsPromises|Soak|WrongClocks)", needs: tools},
@@ -213,8 +214,9 @@ func steps() []step {
 		{name: "lab-networks", suites: "networks", needs: network},
 
 		// Three clusters leave too little CPU for machines and global-failover, which have ended by now.
-		{name: "clusters-federation", suites: "clusters", skip: strings.Join([]string{withSidecars, conformance, ownClusters, providers, adoption, replacement, plainClient}, "|"), needs: nodes},
+		{name: "clusters-federation", suites: "clusters", skip: strings.Join([]string{withSidecars, conformance, ownClusters, providers, adoption, replacement, plainClient, losses}, "|"), needs: nodes},
 		{name: "clusters-plain-client", suites: "clusters", run: plainClient, needs: nodes},
+		{name: "clusters-losses", suites: "clusters", run: losses, needs: nodes},
 		{name: "clusters-replacement", suites: "clusters", run: replacement, needs: nodes},
 		{name: "clusters-sidecars", suites: "clusters", run: withSidecars, needs: nodes},
 		{name: "clusters-conformance", suites: "clusters", run: conformance, needs: nodes},
