@@ -13,7 +13,7 @@ import (
 // The two differ by what is known already: other demand that is served here, and own demand that overflows to other regions. Taking
 // the load for the demand would be a feedback loop, because a failover moves the load, which would then move more traffic. So the
 // difference that the current resolutions predict, the correction, is added to the load. Clients that keep their connections do
-// not follow a resolution, so the correction counts only as far as the loads of the other regions confirm it.
+// not follow a resolution, so the moves of unreported clients count only as far as the loads of the other regions confirm them.
 //
 // A query is an average of the recent past, during which the correction may have changed. It is then only known that the demand
 // lies between the load plus the lowest correction of that time, and the load plus the highest. The estimate moves no further
@@ -49,12 +49,22 @@ func windowOf(query string) (longest time.Duration) {
 // lagOf returns how long a change may take to show fully in the result of a query.
 func lagOf(query string) time.Duration { return max(windowOf(query), time.Minute) + scrapeLag }
 
-// correct notes the predicted correction, and by how much the load of the other regions exceeds their prediction. Both are in
-// requests per second.
-func (e *estimate) correct(now time.Time, rate, surplusElsewhere float64) {
-	confirmed := min(max(rate+surplusElsewhere, min(rate, 0)), max(rate, 0))
+// prediction is what the current resolutions say about a region, in requests per second.
+type prediction struct {
+	// correction is by how much the region's queried demand exceeds the load that all known demand puts on its endpoints.
+	correction float64
+	// moved is the part of it that depends on whether unreported clients follow: what its own send away, less what others send here.
+	moved float64
+	// surplusElsewhere is by how much the measured load of the other regions exceeds their predicted load.
+	surplusElsewhere float64
+	servesOwnClients bool
+}
+
+// correct notes a prediction.
+func (e *estimate) correct(now time.Time, p prediction) {
+	confirmed := min(max(p.moved+p.surplusElsewhere, min(p.moved, 0)), max(p.moved, 0))
 	e.corrections = slices.DeleteFunc(e.corrections, func(c correction) bool { return now.Sub(c.at) > e.lag })
-	e.corrections = append(e.corrections, correction{now, rate, confirmed - rate})
+	e.corrections = append(e.corrections, correction{now, p.correction, confirmed - p.moved})
 }
 
 // observe takes the result of the query. There must be a correction. Its two parts have bounds of their own, because the

@@ -135,10 +135,10 @@ func (q *queries) ask(ctx context.Context, name catalog.ServiceName, one *query,
 	if err == nil && !(load >= 0 && load <= maxRate) {
 		err = fmt.Errorf("expected 0 to %d requests per second, found %g", maxRate, load)
 	}
-	correction, surplusElsewhere, servesOwnClients := q.predict(q.Catalog.Service(name), served)
+	predicted := q.predict(q.Catalog.Service(name), load, served)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	one.correct(time.Now(), correction, surplusElsewhere)
+	one.correct(time.Now(), predicted)
 	if err != nil {
 		one.problem = printable(err.Error())
 		return
@@ -147,41 +147,67 @@ func (q *queries) ask(ctx context.Context, name catalog.ServiceName, one *query,
 	one.problem = ""
 	one.load = load
 	one.loadAt = one.asked
-	if servesOwnClients { // otherwise the load says nothing about them, and the regions that serve them follow its changes
+	if predicted.servesOwnClients { // otherwise the load says nothing about them, and the regions that serve them follow its changes
 		one.observe(load)
 	}
 }
 
-// predict returns by how much the region's queried demand exceeds the load that all known demand puts on its endpoints, by
-// how much the measured load of the other regions exceeds theirs, and whether the region serves any of its own clients.
-func (q *queries) predict(s *catalog.Service, served arrivals.View) (correction, surplusElsewhere float64, servesOwnClients bool) {
+// predict compares the current resolutions of a service, which may be nil, with the loads that the regions have measured.
+func (q *queries) predict(s *catalog.Service, ownLoad float64, served arrivals.View) (p prediction) {
 	if s == nil {
-		return 0, 0, false
+		return p
 	}
-	in := locality.Input{Service: s, Conditions: q.Catalog.Conditions(), Client: catalog.Locality{Region: q.Region}}
-	for _, d := range s.Demand {
-		if d.Source == catalog.Queried && d.Client.Region == q.Region {
-			correction += float64(d.RequestsPerSecond)
+	in := locality.Input{Service: s, Conditions: q.Catalog.Conditions(), Divisions: new(locality.Divisions)}
+	unreported := map[string]float64{}
+	if policy, _ := in.Conditions.Policy(s.Name); policy.Capacity != nil {
+		for region, rate := range policy.Capacity.UnreportedDemand {
+			unreported[region] = float64(rate)
 		}
 	}
-	predicted := map[string]float64{}
-	for _, l := range locality.Loads(in) {
-		predicted[l.Region] += l.Requests
+	for _, d := range s.Demand {
+		if d.Source != catalog.Queried {
+			continue
+		}
+		unreported[d.Client.Region] += float64(d.RequestsPerSecond)
+		if d.Client.Region == q.Region {
+			p.correction += float64(d.RequestsPerSecond)
+		}
 	}
-	correction -= predicted[q.Region]
+	p.moved = unreported[q.Region]
+	for region, rate := range unreported {
+		p.moved -= rate * q.shareServedHere(in, region)
+	}
+	loads, capacities := map[string]float64{}, map[string]float64{}
+	for _, l := range locality.Loads(in) {
+		loads[l.Region] += l.Requests
+		capacities[l.Region] += l.Capacity
+	}
+	// An overload can mean that the clients do not follow, or that there are more of them. The loads cannot tell which, because
+	// the regions that take the overflow count a surplus as their own demand. Only the second reading ends the overload.
+	if capacity := capacities[q.Region]; capacity > 0 && ownLoad > capacity {
+		p.moved = min(p.moved, 0)
+	}
+	p.correction -= loads[q.Region]
 	for _, region := range servingRegions(s) {
 		if load := served.Load(s.Name, region); load != nil && region != q.Region {
-			surplusElsewhere += load.RequestsPerSecond - predicted[region]/headroom
+			p.surplusElsewhere += load.RequestsPerSecond - loads[region]/headroom
 		}
 	}
+	p.servesOwnClients = q.shareServedHere(in, q.Region) > 0
+	return p
+}
+
+// shareServedHere returns the part of a region's requests that is sent to the local region, from 0 to 1.
+func (q *queries) shareServedHere(in locality.Input, region string) (share float64) {
+	in.Client = catalog.Locality{Region: region}
 	for _, priority := range locality.Resolve(in).Priorities {
 		for _, l := range priority.Localities {
-			if l.Weight > 0 && l.Locality.Region == q.Region {
-				return correction, surplusElsewhere, true
+			if l.Region == q.Region {
+				share += float64(l.Weight) / locality.Unit
 			}
 		}
 	}
-	return correction, surplusElsewhere, false
+	return share
 }
 
 // loads returns the last results. q may be nil.

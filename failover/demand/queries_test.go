@@ -22,7 +22,7 @@ func TestEstimateIgnoresAFailover(t *testing.T) {
 		if second >= 60 {
 			inflow = 80
 		}
-		e.correct(start.Add(time.Duration(second)*time.Second), -inflow, 0)
+		e.correct(start.Add(time.Duration(second)*time.Second), prediction{correction: -inflow, moved: -inflow})
 		e.observe(100 + inflow*min(1, (second-60)/60))
 		if e.rate != 100 {
 			t.Fatalf("after %g s the estimate is %g", second, e.rate)

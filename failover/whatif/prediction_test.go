@@ -43,7 +43,11 @@ func TestPredictionMatchesTheEvent(t *testing.T) {
 		seeds = 100
 	}
 	verdicts, failures := map[string]int{}, map[string]int{}
-	for seed := range seeds {
+	for seed := range 1000 {
+		// In these two, an overflowing region stays overloaded if its excess is taken for clients that do not follow.
+		if seed >= seeds && seed != 246 && seed != 359 {
+			continue
+		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				verdict, fails := predictAndCause(t, rand.New(rand.NewPCG(uint64(seed), 98)))
