@@ -22,7 +22,8 @@
 // after the shared federation has been removed. Those that can use the same clusters are subtests in sets_test.go.
 //
 // The tests in providers_test.go follow the manual in clusters that imitate EKS, AKS, GKE, OpenShift and RKE2. Those in
-// adoption_test.go follow docs/failover/keep-name.md, with Traefik and gdnsd.
+// adoption_test.go follow docs/failover/keep-name.md, with Traefik and gdnsd. That in upgrade_test.go follows the
+// changelog's steps from the latest release.
 //
 // # Flags
 //

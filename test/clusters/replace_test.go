@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,18 +16,12 @@ import (
 
 	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/test/controlplane"
-	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/requests"
 )
 
-const (
-	// lastRelease is 0.7.0, from which the first cluster is upgraded.
-	lastRelease            = "878fb5a2ef7050fce64b88d6dc3bcefae53c481d"
-	currentImage, oldImage = imageRepository + ":dev", imageRepository + ":0.7.0"
-	// maxOutage is how long calls may fail after a cluster has died. Two seconds pass before it counts as unreachable.
-	maxOutage = 15 * time.Second
-)
+// maxOutage is how long calls may fail after a cluster has died. Two seconds pass before it counts as unreachable.
+const maxOutage = 15 * time.Second
 
 // sharedRegion is the region us-west, whose clusters come and go. Each has a service web and a client in two namespaces: plain, and
 // injected, which requires mTLS. The clients spread their calls over all clusters, and never repeat one.
@@ -37,7 +30,7 @@ type sharedRegion struct {
 	clients map[*cluster][]*steadyClient
 }
 
-// The region begins as an installation of 0.6.0. Its first two clusters are replaced without a failed call. Then one cluster dies
+// The region begins as an installation of 0.7.0. Its first two clusters are replaced without a failed call. Then one cluster dies
 // that holds the minority of the voters, and one that holds the majority.
 func TestRegionOutlivesItsClusters(t *testing.T) {
 	f := ownWorld(t, controlplane.Options{Clusters: []string{"west-1", "west-2", "west-3"}})
@@ -76,19 +69,7 @@ func TestRegionOutlivesItsClusters(t *testing.T) {
 }
 
 func (r *sharedRegion) installOldRelease(c *cluster) {
-	ctx, tree := r.Context(), r.TempDir()
-	archive := exec.CommandContext(ctx, "sh", "-c", `git archive "$0" | tar -x -C "$1"`, lastRelease, tree)
-	archive.Dir = root
-	must.OK(r.T, archive.Run())
-	old := *r.federation
-	old.binary, old.image = filepath.Join(tree, "old"), filepath.Join(tree, "old.tar")
-	must.OK(r.T, fleet.Build(ctx, tree, old.binary, "-trimpath"))
-	must.OK(r.T, controlplane.BuildFederator(ctx, root, old.binary, old.image))
-	must.OK(r.T, c.real.Load(ctx, old.image))
-	must.OK(r.T, c.real.Tag(ctx, currentImage, oldImage))
-	must.OK(r.T, c.real.Load(ctx, r.image))
-
-	s := &shop{T: r.T, federation: &old}
+	s := r.loadLatestRelease(c)
 	s.succeeds("runs as region", "install --context west-1 --region us-west --cluster west-1 --image "+oldImage+
 		" --sidecars --sidecar-envoy-image "+envoyImage+" --trust-domain "+trustDomain+" --recovery-key-file "+r.dir+"/recovery.key")
 	policy := filepath.Join(r.dir, "policy.yaml")
@@ -215,13 +196,7 @@ func (r *sharedRegion) expectNoFailures(during string) {
 	now := time.Now()
 	for _, clients := range r.clients {
 		for _, client := range clients {
-			eventually(r.T, time.Minute, "the calls in progress to end", func(context.Context) error { return client.calledUntil(now) })
-			calls, failed := client.take()
-			r.Logf("%s: %d of %d calls of the %s failed", during, len(failed), calls, client.name)
-			if len(failed) > 0 {
-				r.Errorf("%s: calls of the %s failed from %s to %s; the first: %v", during, client.name,
-					failed[0].began.Format(time.TimeOnly), failed[len(failed)-1].began.Format(time.TimeOnly), failed[0].err)
-			}
+			client.expectNoFailures(r.T, now, during)
 		}
 	}
 }

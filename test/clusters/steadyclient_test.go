@@ -99,3 +99,15 @@ func (c *steadyClient) take() (count int, failed []*steadyCall) {
 	c.calls = c.calls[count:]
 	return count, failed
 }
+
+// expectNoFailures takes the calls up to a time, and reports those that have failed. during says what has happened meanwhile.
+func (c *steadyClient) expectNoFailures(t *testing.T, until time.Time, during string) {
+	t.Helper()
+	c.awaitCalls(t, until)
+	calls, failed := c.take()
+	t.Logf("%s: %d of %d calls of the %s failed", during, len(failed), calls, c.name)
+	if len(failed) > 0 {
+		t.Errorf("%s: calls of the %s failed from %s to %s; the first: %v", during, c.name,
+			failed[0].began.Format(time.TimeOnly), failed[len(failed)-1].began.Format(time.TimeOnly), failed[0].err)
+	}
+}

@@ -142,12 +142,18 @@ func (s *shop) open(c *cluster, name string, pods int32) {
 // run runs pods of a service in a cluster. They say that they are SERVICE-CLUSTER-…
 func (s *shop) run(c *cluster, name string, pods int32) {
 	s.Helper()
+	s.runSpec(c, name, pods, controlplane.SteadyWorkloadSpec())
+}
+
+// runSpec is run for pods with another spec.
+func (s *shop) runSpec(c *cluster, name string, pods int32, spec corev1.PodSpec) {
+	s.Helper()
 	ctx, labels := s.Context(), map[string]string{"app": name}
 	_, err := c.Core.AppsV1().Deployments(s.namespace).Create(ctx, &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name + "-" + c.name},
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &pods, Selector: &metav1.LabelSelector{MatchLabels: labels},
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: controlplane.SteadyWorkloadSpec()},
+			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: spec},
 		},
 	}, metav1.CreateOptions{})
 	must.OK(s.T, err)

@@ -173,6 +173,7 @@ func steps() []step {
 		losses       = "^Test(DeadNode|DarkRegion|EitherOfTwoRegions)" // beside their clusters, an import lags too long for the plain client
 		adoption     = "^TestAdoption"
 		replacement  = "^TestRegionOutlives"
+		upgrade      = "^TestUpgradeFrom"
 		timeLimits   = "^TestLimitsAndKeysSurvive" // replicas must answer within 200 ms, which the other tests' load prevents
 		raceTest     = "env CGO_ENABLED=1 FEDERATOR_SUITES=simulations go test -race -v -timeout 90m "
 		simulations  = "./federation/gossip/verdict ./federation/ca/rotation ./failover/rollout"
@@ -214,10 +215,11 @@ func steps() []step {
 		{name: "lab-networks", suites: "networks", needs: network},
 
 		// Three clusters leave too little CPU for machines and global-failover, which have ended by now.
-		{name: "clusters-federation", suites: "clusters", skip: strings.Join([]string{withSidecars, conformance, ownClusters, providers, adoption, replacement, plainClient, losses}, "|"), needs: nodes},
+		{name: "clusters-federation", suites: "clusters", skip: strings.Join([]string{withSidecars, conformance, ownClusters, providers, adoption, replacement, upgrade, plainClient, losses}, "|"), needs: nodes},
 		{name: "clusters-plain-client", suites: "clusters", run: plainClient, needs: nodes},
 		{name: "clusters-losses", suites: "clusters", run: losses, needs: nodes},
 		{name: "clusters-replacement", suites: "clusters", run: replacement, needs: nodes},
+		{name: "clusters-upgrade", suites: "clusters", run: upgrade, needs: nodes},
 		{name: "clusters-sidecars", suites: "clusters", run: withSidecars, needs: nodes},
 		{name: "clusters-conformance", suites: "clusters", run: conformance, needs: nodes},
 		{name: "clusters-installations", suites: "clusters", run: ownClusters, needs: nodes},
