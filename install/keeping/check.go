@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -31,6 +32,10 @@ var codeSharesData = problem.DeclareForCluster("kept-name-has-data", problem.War
 
 // unprocessed explains an export without the condition.
 const unprocessed = "the ServiceExport is not valid, or no replica has processed it"
+
+// oldSelector is what replicas of release 0.7 ask for as soon as a Service has been prepared for the upgrade. A user who followed
+// that advice would take the Service's pods away.
+const oldSelector = "federator.dev/endpoints: managed"
 
 // askingExports returns the cluster's ServiceExports that ask to keep a name.
 func askingExports(ctx context.Context, c *laptop.Cluster, namespace string) ([]mcsv1beta1.ServiceExport, error) {
@@ -133,9 +138,14 @@ func (all requests) Examine(facts *installed.Facts) []feature.Examination {
 		if found != nil && found.Reason == keptname.ReasonEndpointsFrom {
 			severity = feature.Error
 		}
+		action := "see " + facts.In(x.Namespace).KubectlInNamespace("describe serviceexport "+x.Name)
+		if strings.Contains(why, oldSelector) {
+			why = "the replicas of release 0.7 only let it overflow, so drills and evacuations do not move its calls"
+			action = "keep the Service's own selector, and upgrade the replicas of this region"
+		}
 		e.Note(severity, codeNotKept,
 			fmt.Sprintf("the name of Service %s/%s to be kept in the form %.20q", x.Namespace, x.Name, x.Annotations[keptname.Annotation]),
-			why, "see "+facts.In(x.Namespace).KubectlInNamespace("describe serviceexport "+x.Name))
+			why, action)
 	}
 	return []feature.Examination{e}
 }
