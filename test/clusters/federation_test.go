@@ -4,6 +4,7 @@ package clusters
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -318,6 +319,10 @@ func (f *federation) logs(lines int64) string {
 		out.WriteString(c.logs(ctx, lines))
 	}
 	if f.world != nil {
+		for _, c := range f.clusters {
+			text, err := f.world.Kubectl(ctx, c.name, "logs", "-n", metav1.NamespaceSystem, "-l", "k8s-app=kube-dns")
+			fmt.Fprintf(&out, "--- %s CoreDNS\n%s\n", c.name, cmp.Or(text, fmt.Sprint(err)))
+		}
 		out.WriteString(f.world.Tails(5))
 	}
 	return out.String()
