@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/kube/keptname"
 )
 
-var codeUpgradeStep = problem.Declare("upgrade-step", problem.Error|problem.Info, "Upgrade needs a step",
+var codeUpgradeStep = problem.DeclareForCluster("upgrade-step", problem.Error|problem.Info, "Upgrade needs a step",
 	"`check --upgrade` has found something to do before [an upgrade](../install/upgrade.md).")
 
 // upgradeCheck is the name of the check that --upgrade runs.
