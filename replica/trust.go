@@ -101,8 +101,8 @@ func (r *trust) openDirectory(log *slog.Logger) (err error) {
 	r.addrs.Configured = r.pod != nil || r.cfg.Advertise.Peer != "" || r.cfg.Advertise.Gossip != ""
 	r.addrs.At = r.info.Replica // the tracker keeps the machine's current addresses in this copy, which the replica announces
 	if r.pod != nil {
-		// The siblings test only a pair of addresses, and may be unable to reach a pod's from inside the cluster. They need the
-		// peer address to find a pod that has moved while the region has no leader.
+		// The other replicas of the region test a replica's addresses only if it announces both. They must not test a pod's, which
+		// may be unreachable from inside the cluster. But they need its peer address if it moves while the region has no leader.
 		r.addrs.At.GossipAddress = ""
 	}
 	if !r.addrs.Configured {

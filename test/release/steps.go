@@ -180,6 +180,9 @@ func steps() []step {
 		fullPackages = "./cmd/federator ./identity/upstreamca"
 		properties   = "./failover/drill ./failover/calljudge ./failover/rollout/errorfailover ./convert/istio"
 	)
+	inOtherSteps := strings.Join([]string{
+		withSidecars, conformance, ownClusters, providers, adoption, replacement, upgrade, plainClient, losses,
+	}, "|")
 	regressions := func(subject, only string) step {
 		command := "make bench-report AGAINST=" + previousRelease + " ONLY=" + only
 		return step{name: "regressions-" + subject, command: command, measures: true, needs: measuring}
@@ -215,7 +218,7 @@ func steps() []step {
 		{name: "lab-networks", suites: "networks", needs: network},
 
 		// Three clusters leave too little CPU for machines and global-failover, which have ended by now.
-		{name: "clusters-federation", suites: "clusters", skip: strings.Join([]string{withSidecars, conformance, ownClusters, providers, adoption, replacement, upgrade, plainClient, losses}, "|"), needs: nodes},
+		{name: "clusters-federation", suites: "clusters", skip: inOtherSteps, needs: nodes},
 		{name: "clusters-plain-client", suites: "clusters", run: plainClient, needs: nodes},
 		{name: "clusters-losses", suites: "clusters", run: losses, needs: nodes},
 		{name: "clusters-replacement", suites: "clusters", run: replacement, needs: nodes},

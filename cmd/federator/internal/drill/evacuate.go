@@ -197,8 +197,10 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 	}
 	err = a.Print(started, func(p *output.Printer) {
 		if plan != nil {
-			plan.Groups, plan.Unlisted = nil, 0     // only --dry-run lists the services
-			printEvacuationPlan(p, plan, "WARNING") // the evacuation has started despite them
+			// Only --dry-run lists the services.
+			plan.Groups = nil
+			plan.Unlisted = 0
+			printEvacuationPlan(p, plan, "WARNING") // its findings have not stopped the evacuation
 			if f.percent < 100 && len(plan.Findings) > 0 {
 				p.Line("these findings are about moving all of the traffic, and not only %v %%", f.percent)
 			}
