@@ -9,7 +9,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -27,7 +26,6 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/child"
 	"github.com/federator/federator/internal/version"
-	"github.com/federator/federator/replica"
 	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
@@ -122,15 +120,14 @@ func (g *generator) expect(kinds ...string) {
 }
 
 func (g *generator) lacks(backup []byte, kinds []string) error {
-	plain := must.Get(replica.OpenBackup(bytes.NewReader(backup), recoveryKey(g, g.Dir)))
-	live := liveKinds(g, must.Get(io.ReadAll(plain)))
+	live := liveKinds(g, backup)
 	if missing := slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return live[kind] }); len(missing) > 0 {
 		return fmt.Errorf("found no object of the kinds %v", missing)
 	}
 	return nil
 }
 
-// backup writes the file REGION.backup, and returns its content. That of east is a backup without keys in 0.5 and earlier.
+// backup writes the file REGION.backup, and returns the state in it. That of east is a backup without keys in 0.5 and earlier.
 func (g *generator) backup(r *fleet.Replica) []byte {
 	g.Helper()
 	path := filepath.Join(g.Dir, r.Region+".backup")
@@ -142,7 +139,7 @@ func (g *generator) backup(r *fleet.Replica) []byte {
 		recipient = "--recipient " + key.Recipient()
 	}
 	g.cli(r, "backup %s %s", path, recipient)
-	return readFile(g, path)
+	return stateOf(g, g.Dir, r.Region)
 }
 
 // freeze takes the backups, and kills the replicas while they still have the state of their backups. Some objects change every few
