@@ -23,12 +23,16 @@ type estimate struct {
 	// lag is how far back the query may look.
 	lag         time.Duration
 	corrections []correction
+	// ceiling ends the rise of the estimate while an overloaded region's clients do not follow.
+	ceiling float64
 }
 
 type correction struct {
 	at time.Time
 	// rate is the predicted correction, and unmoved takes back the part of it that has not happened.
 	rate, unmoved float64
+	// surelyUnmoved stands in for unmoved where that lowers the estimate.
+	surelyUnmoved float64
 }
 
 // scrapeLag allows for the scrape interval, and for clients that follow a change of weights late.
@@ -57,14 +61,28 @@ type prediction struct {
 	moved float64
 	// surplusElsewhere is by how much the measured load of the other regions exceeds their predicted load.
 	surplusElsewhere float64
+	// utilization is the region's measured load as a share of its capacity.
+	utilization float64
+	// total is the measured load of all regions. It is infinite if that of one is unknown.
+	total            float64
 	servesOwnClients bool
 }
 
 // correct notes a prediction.
+//
+// Other regions also receive less than predicted when they overestimate their own demand, and they count a surplus as their own.
+// So their loads are weak evidence that this region's clients do not follow, and believing it wrongly brings the overflow back.
+// An overloaded region therefore ignores it, and the fuller a region is, the less it lowers its estimate on that evidence.
 func (e *estimate) correct(now time.Time, p prediction) {
+	if p.utilization > 1 {
+		p.moved = min(p.moved, 0)
+	}
 	confirmed := min(max(p.moved+p.surplusElsewhere, min(p.moved, 0)), max(p.moved, 0))
+	unmoved := confirmed - p.moved
+	room := max(p.moved, 0) * (1 - p.utilization)
 	e.corrections = slices.DeleteFunc(e.corrections, func(c correction) bool { return now.Sub(c.at) > e.lag })
-	e.corrections = append(e.corrections, correction{now, p.correction, confirmed - p.moved})
+	e.corrections = append(e.corrections, correction{now, p.correction, unmoved, max(unmoved, -room)})
+	e.ceiling = p.total
 }
 
 // observe takes the result of the query. There must be a correction. Its two parts have bounds of their own, because the
@@ -73,7 +91,8 @@ func (e *estimate) observe(load float64) {
 	lowest, highest := e.corrections[0], e.corrections[0]
 	for _, c := range e.corrections {
 		lowest = correction{rate: min(lowest.rate, c.rate), unmoved: min(lowest.unmoved, c.unmoved)}
-		highest = correction{rate: max(highest.rate, c.rate), unmoved: max(highest.unmoved, c.unmoved)}
+		highest = correction{rate: max(highest.rate, c.rate), surelyUnmoved: max(highest.surelyUnmoved, c.surelyUnmoved)}
 	}
-	e.rate = max(0, min(max(e.rate, load+lowest.rate+lowest.unmoved), load+highest.rate+highest.unmoved))
+	least := min(load+lowest.rate+lowest.unmoved, e.ceiling)
+	e.rate = max(0, min(max(e.rate, least), load+highest.rate+highest.surelyUnmoved))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -38,6 +39,9 @@ type query struct {
 	spec catalog.LoadQuery
 	estimate
 	asked, answered time.Time
+	// wanted is when this leader first found the query, unless it has inherited it. The first one waits, because the clients that
+	// report their requests are not measured at once, and their load would be counted twice.
+	wanted time.Time
 	// load is the last result, and loadAt when this leader asked for it.
 	load   float64
 	loadAt time.Time
@@ -96,7 +100,7 @@ func (q *queries) due() map[catalog.ServiceName]*query {
 	for i, name := range slices.SortedFunc(maps.Keys(wanted), catalog.ServiceName.Compare) {
 		one := q.byService[name]
 		if one == nil {
-			one = &query{}
+			one = &query{wanted: time.Now()}
 		}
 		if one.spec != wanted[name] {
 			if !one.asked.IsZero() { // the answers to another query say nothing about this one
@@ -108,7 +112,7 @@ func (q *queries) due() map[catalog.ServiceName]*query {
 		kept[name] = one
 		if i >= maxQueries {
 			one.problem = fmt.Sprintf("a region queries at most %d services", maxQueries)
-		} else if time.Since(one.asked) >= queryEvery {
+		} else if min(time.Since(one.asked), time.Since(one.wanted)) >= queryEvery {
 			one.asked = time.Now()
 			due[name] = one
 		}
@@ -182,14 +186,18 @@ func (q *queries) predict(s *catalog.Service, ownLoad float64, served arrivals.V
 		loads[l.Region] += l.Requests
 		capacities[l.Region] += l.Capacity
 	}
-	// An overload can mean that the clients do not follow, or that there are more of them. The loads cannot tell which, because
-	// the regions that take the overflow count a surplus as their own demand. Only the second reading ends the overload.
-	if capacity := capacities[q.Region]; capacity > 0 && ownLoad > capacity {
-		p.moved = min(p.moved, 0)
+	if capacity := capacities[q.Region]; capacity > 0 {
+		p.utilization = ownLoad / capacity
 	}
 	p.correction -= loads[q.Region]
+	p.total = ownLoad
 	for _, region := range servingRegions(s) {
-		if load := served.Load(s.Name, region); load != nil && region != q.Region {
+		switch load := served.Load(s.Name, region); {
+		case region == q.Region:
+		case load == nil:
+			p.total = math.Inf(1)
+		default:
+			p.total += load.RequestsPerSecond
 			p.surplusElsewhere += load.RequestsPerSecond - loads[region]/headroom
 		}
 	}

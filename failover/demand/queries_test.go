@@ -22,7 +22,7 @@ func TestEstimateIgnoresAFailover(t *testing.T) {
 		if second >= 60 {
 			inflow = 80
 		}
-		e.correct(start.Add(time.Duration(second)*time.Second), prediction{correction: -inflow, moved: -inflow})
+		e.correct(start.Add(time.Duration(second)*time.Second), prediction{correction: -inflow, moved: -inflow, total: 1000})
 		e.observe(100 + inflow*min(1, (second-60)/60))
 		if e.rate != 100 {
 			t.Fatalf("after %g s the estimate is %g", second, e.rate)
@@ -32,6 +32,36 @@ func TestEstimateIgnoresAFailover(t *testing.T) {
 	if e.rate != 150 {
 		t.Errorf("expected a later rise of 50 to be followed, found %g", e.rate)
 	}
+}
+
+// The region has room for 90 of its clients' 156 requests a second. The others overestimate their own demand by 60.
+func TestAFullRegionKeepsItsEstimateWhenOthersGetLessThanPredicted(t *testing.T) {
+	e := estimate{rate: 156}
+	e.correct(time.Now(), prediction{correction: 72, moved: 72, surplusElsewhere: -60, utilization: 87.0 / 90, total: 1000})
+	if e.observe(87); e.rate != 156 {
+		t.Errorf("the estimate is %g", e.rate)
+	}
+}
+
+// The clients of west overload its one endpoint with 300 requests a second, and keep their connections. East has 20 more.
+func TestEstimateStopsAtTheLoadOfAllRegions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const policy = `{"capacity": {"requestsPerEndpoint": 250, "load": {"prometheus": "main", "query": "$region"}}}`
+		n := newNetwork(t, policy, threeReplicas...)
+		w0, e0 := n.replicas[0], n.replicas[2]
+		var west atomic.Int64
+		west.Store(300)
+		for _, r := range n.replicas {
+			r.Query = func(_ context.Context, _, region string) (float64, error) {
+				return map[string]float64{"west": float64(west.Load()), "east": 20}[region], nil
+			}
+		}
+		w0.start(w0.lead)
+		e0.start(e0.lead)
+		e0.expect(time.Hour, map[string]float64{"west": 320, "east": 0}) // the loads cannot tell whose the 20 are
+		west.Store(100)
+		e0.expect(10*time.Minute, map[string]float64{"west": 100, "east": 20})
+	})
 }
 
 func TestLagOf(t *testing.T) {

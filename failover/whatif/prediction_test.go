@@ -44,8 +44,8 @@ func TestPredictionMatchesTheEvent(t *testing.T) {
 	}
 	verdicts, failures := map[string]int{}, map[string]int{}
 	for seed := range 1000 {
-		// In seed 246, an overflowing region stays overloaded if its excess is taken for clients that do not follow.
-		if seed >= seeds && seed != 246 {
+		// In these, a region that underestimates the demand of its plain clients is overloaded.
+		if seed >= seeds && !slices.Contains([]int{246, 359, 625}, seed) {
 			continue
 		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
