@@ -81,3 +81,17 @@ func TestPlanWarnsOfMovingManyEndpointsOntoFew(t *testing.T) {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 }
+
+func TestPlanIsUnprovenWhileAStandbyIsUntested(t *testing.T) {
+	w, d := newWorld(serviceIn("checkout", "eu-central", "us-west", "us-east")), evacuation("us-west")
+	w = w.policy("shop/checkout", catalog.Policy{Capacity: &catalog.Capacity{
+		RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": 10},
+	}})
+	if plan := MakePlan(w, d); plan.Verdict != PlanSafe {
+		t.Fatalf("the verdict is %s: %v %v", plan.Verdict, plan.Findings, plan.Unknown)
+	}
+	w.Standbys = []Finding{{Code: StandbyUntested, Severity: Warns}}
+	if plan := MakePlan(w, d); plan.Verdict != PlanUnknown || plan.Doubt() != "a standby was not tested" {
+		t.Errorf("the verdict is %s, because %s", plan.Verdict, plan.Doubt())
+	}
+}

@@ -13,7 +13,7 @@ const (
 	PlanUnsafe = "unsafe"
 	// PlanRisky means that a service without a capacity would move to far fewer endpoints.
 	PlanRisky = "risky"
-	// PlanUnknown means that an overload cannot be ruled out.
+	// PlanUnknown means that an overload cannot be ruled out, or that a standby's test request was not sent.
 	PlanUnknown = "unknown"
 	PlanSafe    = "safe"
 )
@@ -22,12 +22,27 @@ func (p *Plan) verdict() string {
 	switch {
 	case len(p.Unsafe()) > 0:
 		return PlanUnsafe
-	case slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Code == FewEndpoints }):
+	case p.has(FewEndpoints):
 		return PlanRisky
-	case len(p.Unknown) > 0:
+	case len(p.Unknown) > 0 || p.has(StandbyUntested):
 		return PlanUnknown
 	}
 	return PlanSafe
+}
+
+// Doubt says why a plan that nothing blocks is not safe.
+func (p *Plan) Doubt() string {
+	switch {
+	case p.has(FewEndpoints):
+		return "the remaining endpoints may be too few"
+	case len(p.Unknown) == 0 && p.has(StandbyUntested):
+		return "a standby was not tested"
+	}
+	return "an overload cannot be ruled out"
+}
+
+func (p *Plan) has(code string) bool {
+	return slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Code == code })
 }
 
 // doubts returns why the load on the services that move cannot be predicted, and which of them no call would test.

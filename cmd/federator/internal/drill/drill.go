@@ -244,12 +244,10 @@ func printFindings(p *output.Printer, plan *drill.Plan) {
 	switch unsafe := plan.Unsafe(); {
 	case len(unsafe) > 0:
 		p.Line("FAILED: %d finding(s) block the drill; --force starts it anyway, and is recorded in the audit trail", len(unsafe))
-	case slices.ContainsFunc(plan.Findings, func(f drill.Finding) bool { return f.Code == drill.FewEndpoints }):
-		p.Line("UNPROVEN: nothing blocks the drill, but the remaining endpoints may be too few")
 	case plan.Verdict == drill.PlanSafe:
 		p.Line("PASSED: nothing blocks the drill")
 	default:
-		p.Line("UNPROVEN: nothing blocks the drill, but an overload cannot be ruled out")
+		p.Line("UNPROVEN: nothing blocks the drill, but %s", plan.Doubt())
 	}
 	p.Line("assumptions: %s", strings.Join(plan.Assumptions, "; "))
 }

@@ -252,7 +252,7 @@ func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsCli
 			case plan.Verdict == drill.PlanSafe:
 				p.Line("PASSED: this was a dry run, and nothing has changed")
 			default:
-				p.Line("UNPROVEN: an overload cannot be ruled out. This was a dry run, and nothing has changed")
+				p.Line("UNPROVEN: %s. This was a dry run, and nothing has changed", plan.Doubt())
 			}
 		})
 	}
