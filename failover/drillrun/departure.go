@@ -198,7 +198,7 @@ func (d *departureWatch) result(scope catalog.Scope, nameOf func(string) string,
 		case s.unseen != "":
 			doubts.Add(name, fmt.Sprintf("it is unknown whether the real traffic left, because %s; %s", s.unseen, arrivals.HowToMeasure))
 		default:
-			doubts.Add(name, "the hold was too short to see whether the real traffic left; choose at least 10s")
+			doubts.Add(name, "the hold was too short to see whether the real traffic left; choose a longer one, of at least 10s")
 		}
 	}
 	out.Unknown = doubts.Sentences()

@@ -28,7 +28,7 @@ func (a *app) checkUpgrade(cmd *cobra.Command) (*pb.CheckResponse, error) {
 	all := &pb.CheckResponse{Checked: []string{upgradeCheck}}
 	unexamined := "scripts, configuration files, other regions' Envoys, and the age of some bootstraps"
 	if len(a.Connection.Contexts) == 0 {
-		unexamined = "Kubernetes clusters (pass --context), " + unexamined
+		unexamined = "Kubernetes clusters without --context, " + unexamined
 		err := a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) (err error) {
 			all.Problems, err = upgradeSteps(ctx, agent)
 			return err
@@ -48,7 +48,11 @@ func (a *app) checkUpgrade(cmd *cobra.Command) (*pb.CheckResponse, error) {
 		all.Problems = append(all.Problems, steps...)
 	}
 	sortProblems(all)
-	all.Problems = append(all.Problems, upgradeStep(feature.Info, "not examined", unexamined,
+	result := "more may have to change"
+	if isClean(all) {
+		result = "nothing was found that must change"
+	}
+	all.Problems = append(all.Problems, upgradeStep(feature.Info, result, "this command does not see "+unexamined,
 		"read \"Upgrade from "+raftprotocol.OldestPeerRelease+"\" in CHANGELOG.md, and run this command in each region"))
 	return all, nil
 }
