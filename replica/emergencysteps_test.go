@@ -97,6 +97,8 @@ func drawPlan(seed uint64) (plan emergencyPlan) {
 	case seed%12 == 0: // a large cluster multiplies the cost of a seed
 		add("add grid", 0)
 		add(choose(random.Int(), "lose zone", "lose zone", "hide grid"), 0)
+	case seed%20 == 10: // random steps hardly ever lead there
+		add("overrule abort", 0)
 	case hasLarge && large.Clusters > 1 && random.IntN(2) == 0:
 		add("lose cluster", untilDetected)
 	case random.IntN(5) < 2: // a takeover and the deletion of a region are refused unless a region is cut off
@@ -194,6 +196,18 @@ func (e emergency) loss() packetLoss {
 
 func (e emergency) service() string { return choose(e.Choice, "shop/a", "shop/a", "shop/b") }
 
+// overruleAbort cuts off a region, which aborts a rollout that the others finish without it.
+func (e emergency) overruleAbort() {
+	e.startRollout(e.n)
+	e.wait(2 * time.Second)
+	e.split(allPackets, e.n.home.number)
+	e.wait(10 * time.Second)
+	e.commandRollouts(e.n, rollout.Command{Verb: rollout.Abort})
+	elsewhere := e.preferring(func(n *simNode) bool { return n.home != e.n.home })
+	e.commandRollouts(elsewhere, rollout.Command{Verb: rollout.Promote, Full: true, Without: elsewhere.unreachable()})
+	e.wait(10 * time.Second)
+}
+
 // promoteRollout skips all steps, and in half of the cases also the regions that do not answer.
 func (e emergency) promoteRollout() {
 	e.commandRollouts(e.n, rollout.Command{Verb: rollout.Promote, Full: true, Without: choose(e.Choice, nil, e.n.unreachable())})
@@ -204,6 +218,7 @@ func emergencyActions() []emergencyAction {
 	return []emergencyAction{
 		{"require progress", scripted, 0, func(e emergency) { e.requireProgress() }},
 		{"cut off", scripted, 0, func(e emergency) { e.split(allPackets, e.n.home.number) }},
+		{"overrule abort", scripted, 0, func(e emergency) { e.overruleAbort() }},
 		{"add grid", scripted, 0, func(e emergency) { e.addGrid(e.n, choose(e.Choice, 200, 300, 400, 400, 1000)) }},
 		{"lose zone", scripted, 0, func(e emergency) { e.loseZone(choose(e.Choice, "a", "b", "c"), e.Other) }},
 		{"hide grid", scripted, 0, func(e emergency) { e.hideGrid(e.Choice%2 == 0) }},
