@@ -288,10 +288,11 @@ func (f final) Unwrap() error { return f.error }
 func Until(ctx context.Context, limit time.Duration, what string, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	deadline, _ := ctx.Deadline() // a dial can time out just before ctx reports its end
 	var last error
 	_ = await.Poll(ctx, limit, func() error { // last has the result
 		err := try(ctx)
-		if err != nil && last != nil && ctx.Err() != nil {
+		if err != nil && last != nil && (ctx.Err() != nil || !time.Now().Before(deadline)) {
 			return err // the limit has cut this try short, so the one before says more
 		}
 		last = err
