@@ -170,6 +170,9 @@ func judge(pairs []callPair, began time.Time, c capacity) (v callsVerdict) {
 	if len(lost) > 0 {
 		v.problems = append(v.problems, fmt.Sprintf("%d calls failed only under the clusterset name, %s; the first: %v",
 			len(lost), span(lost), lost[0].clusterset.err))
+		if len(ownFailures) > 0 {
+			v.problems = append(v.problems, fmt.Sprintf("the own name failed %s; the first: %v", span(ownFailures), ownFailures[0].own.err))
+		}
 	}
 	if len(abroad) > 0 && c == keepsCapacity {
 		v.problems = append(v.problems, fmt.Sprintf("%d calls left the region although no capacity was lost, %s", len(abroad), span(abroad)))

@@ -45,6 +45,8 @@ func TestAClusterThatIsBuiltAnewTakesItsPlaceAgainAndNothingWrongIsServedMeanwhi
 	})
 	s.says("asia-east was removed from the federation", "unlink", "--region", lost.name, "--from", west.context, "--yes")
 	took("the old one is out")
+	// A removal replaces the root, which waits for the certificates of all workloads so far.
+	f.lasting = append(f.lasting, "removed-region-trusted")
 	s.says("is linked with us-west", install...)
 	took("the new one is linked")
 	must.OK(t, lost.makeNamespace(t.Context(), s.namespace))
@@ -62,6 +64,11 @@ func TestAClusterThatIsBuiltAnewTakesItsPlaceAgainAndNothingWrongIsServedMeanwhi
 	s.scale(west, "checkout", 1)
 	must.OK(t, f.quiet(t.Context()))
 	took("all is as it was")
+	checked, err := west.check(t.Context())
+	must.OK(t, err)
+	if !strings.Contains(checked.String(), "removed-region-trusted") {
+		t.Errorf("check does not say that workloads still accept the old region's certificates: %v", checked)
+	}
 }
 
 // reopen takes over the clients of a cluster that was built anew.
