@@ -77,7 +77,8 @@ func replicaPod(i int) string { return fmt.Sprintf("%s-%d", statefulSet, i) }
 func openHomeAndAbroad(t *testing.T) *federation {
 	f := ownWorld(t, controlplane.Options{
 		Clusters: []string{"home", "abroad"},
-		Profiles: map[string]controlplane.Profile{"home": {SecondNode: true}},
+		// Otherwise the controller manager takes an outage of the API server for the loss of the nodes, and withdraws CoreDNS.
+		Profiles: map[string]controlplane.Profile{"home": {SecondNode: true, NodeGrace: 5 * time.Minute}},
 	})
 	s := &shop{T: t, federation: f}
 	s.succeeds("runs as region", "install --context home --trust-domain "+trustDomain+" --recovery-key-file "+f.dir+"/recovery.key")

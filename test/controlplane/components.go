@@ -3,10 +3,12 @@
 package controlplane
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
 // controllers are those that the tests need, of the kube-controller-manager's.
@@ -146,9 +148,8 @@ func (c *Cluster) controllerManagerArgs(kubeconfig string) []string {
 		"--root-ca-file=" + c.authority.path("ca.crt"),
 		"--leader-elect=false",
 		"--secure-port=0",
-		// A dead kubelet is noticed in 20s instead of 50s.
 		"--node-monitor-period=2s",
-		"--node-monitor-grace-period=20s",
+		"--node-monitor-grace-period=" + cmp.Or(c.profile.NodeGrace, 20*time.Second).String(),
 		// So that thousands of services are not its bound.
 		"--kube-api-qps=500",
 		"--kube-api-burst=1000",

@@ -2,7 +2,11 @@
 
 package controlplane
 
-import "github.com/federator/federator/test/support/proxyrules"
+import (
+	"time"
+
+	"github.com/federator/federator/test/support/proxyrules"
+)
 
 // Profile says how a cluster differs from one of kubeadm, which is the zero value.
 type Profile struct {
@@ -31,6 +35,9 @@ type Profile struct {
 	NodeAnnotations []string
 	// SecondNode adds a node, which gets half of the pods' addresses. Load balancers and faults use only the first.
 	SecondNode bool
+	// NodeGrace is how long after its last heartbeat a node and its pods stop being ready. The default is 20 s, and that of
+	// Kubernetes 50 s.
+	NodeGrace time.Duration
 }
 
 // PodCIDRs is how the field spec.podCIDRs of the nodes relates to the addresses of their pods.
