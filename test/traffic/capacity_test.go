@@ -94,7 +94,7 @@ func TestPerformanceCapacity(t *testing.T) {
 		{kind: "gRPC", label: "gRPC", mayRemain: 0.02},
 		{kind: "DNS", label: "DNS, with a query for each request", mayRemain: 0.2},
 		// These clients choose servers at random, and there are too few to even that out.
-		{kind: "cachedDNS", label: "DNS, keeping one address for the TTL of 5 s", mayRemain: 0.6},
+		{kind: "cachedDNS", label: "DNS, keeping one address for its TTL", mayRemain: 0.6},
 	}
 	var running, ready sync.WaitGroup
 	ready.Add(2 * len(cases))
