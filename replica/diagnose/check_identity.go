@@ -23,8 +23,6 @@ var (
 // checkTrust compares this replica's trust list with the one that the authority region publishes.
 func (v *View) checkTrust() []feature.Problem {
 	p := feature.Problem{Severity: severe, Code: codeTrustList, Subject: "trust list of " + v.Self.Name}
-	// A revocation with an ID or a serial number affects only one identity or certificate, and not the whole region.
-	revokesRegion := func(r identity.Revocation) bool { return r.Region == v.Self.Region && r.ID == "" && r.Serial == "" }
 	switch {
 	case v.Trust.Sequence == 0:
 		p.Expected, p.Found = "a signed trust list", "none, so this replica cannot verify any peer"
@@ -33,11 +31,11 @@ func (v *View) checkTrust() []feature.Problem {
 		p.Severity = warning
 		p.Expected, p.Found = fmt.Sprintf("list %d, which the authority region publishes", v.PublishedTrustSequence), fmt.Sprintf("list %d", v.Trust.Sequence)
 		p.Action = "read the agent's log to see why it rejected the newer list"
-	case !slices.ContainsFunc(v.Trust.Intermediates, func(i identity.ListedIntermediate) bool { return i.Region == v.Self.Region }):
+	case !v.isListed():
 		p.Expected, p.Found = "the trust list contains this region's CA", "the CA is not listed, so other regions reject this region's replicas"
 		p.Action = "wait a minute, because the authority region lists a CA when it registers the region. If this lasts, it was restored or has " +
 			"taken over without knowing this region, which then counts as removed; " + v.rejoinRemedy()
-		if slices.ContainsFunc(v.Trust.Revoked, revokesRegion) {
+		if v.isRevoked() {
 			p.Code, p.Subject = codeRegionRemoved, v.regionSubject()
 			p.Expected, p.Found = "a member of the federation", "the trust list revokes its CA, because the region was removed"
 			p.Action = v.rejoinRemedy() + ". Until then the region serves only its own clients"
@@ -52,6 +50,18 @@ func (v *View) checkTrust() []feature.Problem {
 		return nil
 	}
 	return []feature.Problem{p}
+}
+
+// isListed reports whether the trust list has a CA of this region.
+func (v *View) isListed() bool {
+	return slices.ContainsFunc(v.Trust.Intermediates, func(i identity.ListedIntermediate) bool { return i.Region == v.Self.Region })
+}
+
+// isRevoked reports whether the trust list says that this region was removed. A revocation with an ID or a serial number affects
+// only one identity or certificate.
+func (v *View) isRevoked() bool {
+	revokesRegion := func(r identity.Revocation) bool { return r.Region == v.Self.Region && r.ID == "" && r.Serial == "" }
+	return !v.isListed() && slices.ContainsFunc(v.Trust.Revoked, revokesRegion)
 }
 
 // checkRevokedReplicas reports the region's members whose key is revoked. They cannot take part in Raft, and the region still

@@ -93,8 +93,13 @@ func (v *View) checkReach() []feature.Problem {
 	return out
 }
 
-// locateAdvice returns the sentence that says how to find some unreachable regions after a restore.
+// locateAdvice returns the sentence that says how to find some unreachable regions after a restore. A removed region has none,
+// because the others refuse it.
 func (v *View) locateAdvice(lost ...*RegionView) string {
+	by, _ := v.removedBy()
+	if own := v.region(v.Self.Region); by != "" || own != nil && own.removed() || v.isRevoked() {
+		return ""
+	}
 	contact := v.Self.PeerAddress // of the authority region, unless that is unreachable too
 	for _, m := range v.Members {
 		if r := v.region(m.Replica.Region); r != nil && r.Authority && m.Liveness == "alive" {

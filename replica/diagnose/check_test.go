@@ -884,6 +884,28 @@ func clusterPolicy(standing catalog.Standing, region string) catalog.PolicyStand
 	return p
 }
 
+func TestOnlyAMemberAdvisesLocatingARestoredRegion(t *testing.T) {
+	for name, remove := range map[string]func(*View){
+		"a member":                   nil,
+		"removed, says a region":     func(v *View) { v.region("eu-central").Link.RemovedEpoch = 1 },
+		"removed, says the registry": func(v *View) { v.region("us-west").Record = &catalog.Region{Epoch: 1, Removed: true} },
+		"removed, says the trust list": func(v *View) {
+			v.Trust.Intermediates = nil
+			v.Trust.Revoked = []identity.Revocation{{Region: "us-west"}}
+		},
+	} {
+		v := healthyView()
+		v.Conditions.Isolated = true
+		v.region("eu-central").Reach = catalog.Silent
+		if remove != nil {
+			remove(v)
+		}
+		if found := v.check().String(); strings.Contains(found, "region locate") != (remove == nil) {
+			t.Errorf("%s: %s", name, found)
+		}
+	}
+}
+
 // Of 100 equal problems, 20 (maxPerCode) are listed. Two lines follow: one for the other 80, and the unrelated dns-off.
 func TestCheckLimitsProblemsPerCode(t *testing.T) {
 	v := healthyView()
