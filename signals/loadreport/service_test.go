@@ -128,7 +128,7 @@ type link struct {
 
 func (l link) Invoke(ctx context.Context, _ string, request, response any, _ ...grpc.CallOption) error {
 	l.mu.Lock()
-	x, fault := l.replicas[l.to], l.faults[l.to]
+	x := l.replicas[l.to]
 	l.calls++
 	if r, ok := request.(*loadpb.SummaryRequest); ok && l.plain[l.to] {
 		request = &loadpb.SummaryRequest{GoldenVersion: r.GoldenVersion, Window: r.GetWindow(), Service: r.GetService()}
@@ -142,6 +142,7 @@ func (l link) Invoke(ctx context.Context, _ string, request, response any, _ ...
 	}
 	l.mu.Lock()
 	l.sent[l.to] += proto.Size(answer)
+	fault := l.faults[l.to] // not before the call, which may wait for a report until after the fault has begun
 	l.mu.Unlock()
 	if fault == nil {
 		proto.Merge(response.(proto.Message), answer)
