@@ -63,6 +63,10 @@ func TestGossipAcrossThreeRegions(t *testing.T) {
 	w.sub("keys rotate while gossip goes on", func(t *testing.T) { testKeyRotation(t, w) })
 	w.sub("health changes reach asia through eu while us and asia are cut", func(t *testing.T) { testDetour(t, w) })
 	w.sub("health changes reach everybody at 20 % loss", func(t *testing.T) { testPacketLoss(t, w) })
+	w.sub("digests repair a health change that was never gossiped", func(*testing.T) {
+		us.view.apply(healthDelta("unsent", 90))
+		w.untilRepaired("the health change everywhere", func() bool { return w.deliveries("unsent") == len(w.all()) })
+	})
 	w.sub("too many health changes become a resync", func(t *testing.T) { testFlood(t, w) })
 	w.sub("a region that is killed is silent for all others, and nobody else", func(t *testing.T) {
 		for i := range 2 {
@@ -97,9 +101,26 @@ func emitTen(w *world, name string, firstSeq uint64, minDeliveries int) {
 	}
 	took := w.until("nearly all health changes by gossip", func() bool { return w.deliveries(names...) >= minDeliveries })
 	w.t.Logf("took %v", took)
+	w.untilRepaired("all health changes everywhere", func() bool { return w.deliveries(names...) == len(names)*len(w.all()) })
+}
+
+// untilRepaired is like until, and has the replicas compare digests meanwhile. By themselves they do that only every two minutes.
+func (w *world) untilRepaired(what string, holds func() bool) time.Duration {
+	w.t.Helper()
 	w.noDigests.Store(false)
 	defer w.noDigests.Store(true)
-	w.until("all health changes everywhere", func() bool { return w.deliveries(names...) == len(names)*len(w.all()) })
+	compared := time.Now()
+	return w.until(what, func() bool {
+		if time.Since(compared) > 3*time.Second {
+			for _, n := range w.all() {
+				for _, peer := range n.choose(2) {
+					n.joinOne(peer)
+				}
+			}
+			compared = time.Now()
+		}
+		return holds()
+	})
 }
 
 // testDetour cuts the direct path between us and asia. Health changes must still arrive, relayed by eu.
@@ -161,7 +182,6 @@ func testKeyRotation(t *testing.T, w *world) {
 
 // testFlood changes the health of more endpoints than gossip carries.
 func testFlood(t *testing.T, w *world) {
-	w.noDigests.Store(false) // digests make up for a resync that fails
 	d := catalog.HealthDelta{Cluster: testCluster}
 	for i := range uint64(2000) {
 		d.Changes = append(d.Changes, healthDelta(fmt.Sprintf("f%d", i), 100+i).Changes...)
@@ -169,7 +189,8 @@ func testFlood(t *testing.T, w *world) {
 	us := w.get("us", 1)
 	us.emit(d)
 	want := us.view.digest()
-	took := w.until("all replicas to have all changes", w.everyone(func(n *node) bool { return slices.Equal(n.view.digest(), want) }))
+	hasAll := func(n *node) bool { return slices.Equal(n.view.digest(), want) }
+	took := w.untilRepaired("all replicas to have all changes", w.everyone(hasAll)) // digests make up for a resync that fails
 	t.Logf("2000 health changes took %v", took)
 }
 
