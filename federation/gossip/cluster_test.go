@@ -114,7 +114,7 @@ func (w *world) untilRepaired(what string, holds func() bool) time.Duration {
 		if time.Since(compared) > 3*time.Second {
 			for _, n := range w.all() {
 				for _, peer := range n.choose(2) {
-					n.joinOne(peer)
+					n.joinOne(peer) // a join exchanges digests, also with a known member
 				}
 			}
 			compared = time.Now()
@@ -127,6 +127,7 @@ func (w *world) untilRepaired(what string, holds func() bool) time.Duration {
 func testDetour(t *testing.T, w *world) {
 	us := w.get("us", 0)
 	w.setCut("us", "asia", true)
+	defer w.setCut("us", "asia", false) // or a failure would also fail the next subtests
 	const firstSeq = 50
 	const minDeliveries = 50 // the four replicas of us and eu account for only 40, so the rest must be in asia
 	emitTen(w, "detour", firstSeq, minDeliveries)
@@ -182,6 +183,7 @@ func testKeyRotation(t *testing.T, w *world) {
 
 // testFlood changes the health of more endpoints than gossip carries.
 func testFlood(t *testing.T, w *world) {
+	w.noDigests.Store(false) // digests make up for a resync that fails
 	d := catalog.HealthDelta{Cluster: testCluster}
 	for i := range uint64(2000) {
 		d.Changes = append(d.Changes, healthDelta(fmt.Sprintf("f%d", i), 100+i).Changes...)
@@ -189,8 +191,7 @@ func testFlood(t *testing.T, w *world) {
 	us := w.get("us", 1)
 	us.emit(d)
 	want := us.view.digest()
-	hasAll := func(n *node) bool { return slices.Equal(n.view.digest(), want) }
-	took := w.untilRepaired("all replicas to have all changes", w.everyone(hasAll)) // digests make up for a resync that fails
+	took := w.until("all replicas to have all changes", w.everyone(func(n *node) bool { return slices.Equal(n.view.digest(), want) }))
 	t.Logf("2000 health changes took %v", took)
 }
 
