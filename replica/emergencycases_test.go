@@ -326,6 +326,21 @@ func TestEmergencyCases(t *testing.T) {
 				f.t.Error("r2 and r3 keep different trust lists")
 			}
 		}},
+		{"two authority regions find each other among many silent regions", []int{1, 1, 1, 1, 1, 1}, func(f *simFederation) {
+			for _, region := range []byte{4, 5, 6} {
+				f.split(allPackets, region)
+			}
+			f.takeOverOnBothSides(f.node(2, 1), f.node(3, 1))
+			f.wait(10 * time.Second)
+			f.filters = nil
+			for _, region := range []byte{1, 4, 5, 6} {
+				f.split(allPackets, region)
+			}
+			f.wait(9 * time.Second) // the timeout of the round that has just begun, the pause, and one exchange
+			if first, second := f.node(2, 1).certs.Plan().Authority, f.node(3, 1).certs.Plan().Authority; first != second {
+				f.t.Errorf("r2 follows %s, and r3 follows %s", first, second)
+			}
+		}},
 		{"a region replaces its CA under a root that a takeover has since dropped", []int{1, 1}, func(f *simFederation) {
 			f.ledger.mayOverrule = true
 			f.split(allPackets, 2)

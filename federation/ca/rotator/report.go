@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -207,6 +208,9 @@ func (r *Rotator) signsWith(k *rotation.Key) bool {
 
 // FindAuthority looks for the current authority region while reports fail, because either side may have
 // missed a takeover. It runs on the leader.
+//
+// An authority region asks all silent regions at once, so that a rival is found in one round however many others are down.
+// Any other region asks one, because the authority region looks for it too. So does a new leader, to which all regions seem silent.
 func (r *Rotator) FindAuthority(ctx context.Context) error {
 	isAuthority := r.authority() == r.Members.Self.Region
 	// There is nothing to find if this region was removed, or if its reports arrive: each accepted one refreshes r.progress.
@@ -216,9 +220,15 @@ func (r *Rotator) FindAuthority(ctx context.Context) error {
 	regions := r.Members.Others()
 	r.mu.Lock()
 	regions = slices.DeleteFunc(regions, func(region string) bool { _, ok := r.reports.get(region); return ok })
+	isNewLeader := time.Since(r.leadsSince) <= validFor
 	r.mu.Unlock()
-	if len(regions) > 0 {
-		r.Certs.AskTrust(ctx, regions[rand.IntN(len(regions))])
+	if len(regions) > 0 && (!isAuthority || isNewLeader) {
+		regions = []string{regions[rand.IntN(len(regions))]}
 	}
+	var asking sync.WaitGroup
+	for _, region := range regions {
+		asking.Go(func() { r.Certs.AskTrust(ctx, region) })
+	}
+	asking.Wait()
 	return nil
 }
