@@ -38,6 +38,8 @@ type testbed struct {
 	edge *world.Machine
 	// countingEdge is held by a row whose failures count for that Gateway, since the views cannot tell two such rows apart.
 	countingEdge sync.Mutex
+	// exactEnvoy is the program for a sidecar whose counts a row compares.
+	exactEnvoy string
 
 	checks     *checks
 	prometheus *prometheus
@@ -53,8 +55,9 @@ func newTestbed(t *testing.T, regions ...world.Region) *testbed {
 	w.Apply(gatewayObject("edge"))
 	// A namespace needs a service before it can be tapped.
 	w.Apply(object("StaticService", "unused", fmt.Sprintf("{ports: [{port: %d}], endpoints: [{address: %s}]}", port, s.visitor.IP())))
-	s.edge.IngressGateway(world.Ingress{Gateway: "shop/edge"})
-	s.frontend = w.Machine("west", "frontend").AsCaller(caller).Program("--mesh")
+	s.edge.IngressGateway(world.Ingress{Gateway: "shop/edge", EnvoyFlags: []string{"--config-yaml", noEviction}})
+	s.exactEnvoy = envoyWithoutEviction(w)
+	s.frontend = w.Machine("west", "frontend").AsCaller(caller).Program("--mesh", "--envoy", s.exactEnvoy)
 	w.Await("the gateway to listen", func() error { return s.visitor.Connect(fmt.Sprint(s.edge.IP(), ":", gatewayPort), time.Second) })
 	s.prometheus = startPrometheus(w)
 	s.checks = startChecks(w, s.replica)

@@ -298,7 +298,7 @@ var incidents = []incident{
 	}},
 	{name: "egress-denied", cause: `egresspolicy/bank/outside`, subject: "bank", counted: toTheOutside,
 		build: func(s *fixture) (load.Call, fault) {
-			teller := s.machine().AsCaller("bank/teller").Program("--mesh")
+			teller := s.machine().AsCaller("bank/teller").Program("--mesh", "--envoy", s.exactEnvoy)
 			return teller.Get(s.plain().machine.URL(port)), func() func() {
 				s.Enforce("{apiVersion: federator.dev/v1alpha1, kind: EgressPolicy, metadata: {name: outside, namespace: bank}, spec: {defaultDeny: true}}")
 				return func() { s.Admin("west", "delete", "egresspolicy", "bank/outside") }
