@@ -331,8 +331,8 @@ func TestEmergencyCases(t *testing.T) {
 				f.split(allPackets, region)
 			}
 			f.takeOverOnBothSides(f.node(2, 1), f.node(3, 1))
-			f.wait(10 * time.Second)
-			f.filters = nil
+			f.wait(10 * time.Second) // until neither counts as a new leader
+			f.filters = nil          // only r2 and r3 reach each other again
 			for _, region := range []byte{1, 4, 5, 6} {
 				f.split(allPackets, region)
 			}

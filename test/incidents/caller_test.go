@@ -130,8 +130,8 @@ func (row callerFault) play(s *callerFixture) {
 	})
 }
 
-// errTooFewInTop may happen once, for a row with an Envoy of its own. That one evicts series; see noEviction. On a busy
-// machine the moment of the eviction lasts long enough to be hit.
+// errTooFewInTop may happen once. Some rows start their own Envoy without [noEviction], and on a busy machine it can miss
+// a call while it evicts its unused series.
 var errTooFewInTop = errors.New("top lacks calls")
 
 // reportPatience is the time of several reports. It is no multiple of the time between two evictions.

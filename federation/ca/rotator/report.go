@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -209,8 +208,9 @@ func (r *Rotator) signsWith(k *rotation.Key) bool {
 // FindAuthority looks for the current authority region while reports fail, because either side may have
 // missed a takeover. It runs on the leader.
 //
-// An authority region asks all silent regions at once, so that a rival is found in one round however many others are down.
-// Any other region asks one, because the authority region looks for it too. So does a new leader, to which all regions seem silent.
+// An authority region asks all replicas of the regions that do not report to it. So one round finds a second authority region,
+// however many other replicas are down. Any other region asks only one replica, because the authority region looks for it too.
+// A new leader also asks only one, because it has no reports yet and would ask the whole federation.
 func (r *Rotator) FindAuthority(ctx context.Context) error {
 	isAuthority := r.authority() == r.Members.Self.Region
 	// There is nothing to find if this region was removed, or if its reports arrive: each accepted one refreshes r.progress.
@@ -222,13 +222,10 @@ func (r *Rotator) FindAuthority(ctx context.Context) error {
 	regions = slices.DeleteFunc(regions, func(region string) bool { _, ok := r.reports.get(region); return ok })
 	isNewLeader := time.Since(r.leadsSince) <= validFor
 	r.mu.Unlock()
-	if len(regions) > 0 && (!isAuthority || isNewLeader) {
-		regions = []string{regions[rand.IntN(len(regions))]}
+	if isAuthority && !isNewLeader {
+		r.exchangeWith(ctx, regions)
+	} else if len(regions) > 0 {
+		r.Certs.AskTrust(ctx, regions[rand.IntN(len(regions))])
 	}
-	var asking sync.WaitGroup
-	for _, region := range regions {
-		asking.Go(func() { r.Certs.AskTrust(ctx, region) })
-	}
-	asking.Wait()
 	return nil
 }

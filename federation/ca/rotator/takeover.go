@@ -20,7 +20,7 @@ import (
 // the encrypted spare key, and the second call brings that key back, decrypted with the operator's recovery key.
 func (r *Rotator) takeOver(ctx context.Context, req *pb.ForwardCAChangeRequest) (*pb.ChangeCAResponse, error) {
 	change := req.GetChange()
-	r.exchangeWithAll(ctx) // other regions may have received a newer plan before the authority region was lost
+	r.exchangeWith(ctx, r.Members.Others()) // other regions may have received a newer plan before the authority region was lost
 	self := r.Members.Self.Region
 	stolen := change.GetAction() == taint
 	switch former := r.authority(); {
@@ -136,14 +136,15 @@ func (r *Rotator) moveAuthority(ctx context.Context, rev *revision, regions []*c
 	r.leadsSince = time.Now()
 	r.mu.Unlock()
 	r.Certs.LearnAgreed() // applies the trust list that was just written to Raft
-	r.exchangeWithAll(ctx)
+	r.exchangeWith(ctx, r.Members.Others())
 	return nil
 }
 
-func (r *Rotator) exchangeWithAll(ctx context.Context) {
+// exchangeWith exchanges the trust list and the plan with all replicas of some regions at once.
+func (r *Rotator) exchangeWith(ctx context.Context, regions []string) {
 	var all sync.WaitGroup
-	for _, replica := range r.Members.All() {
-		if replica.Region != r.Members.Self.Region {
+	for _, region := range regions {
+		for _, replica := range r.Members.Of(region) {
 			all.Go(func() { r.Certs.ExchangeTrust(ctx, replica) })
 		}
 	}
