@@ -108,7 +108,7 @@ func TestTheLossOfARegionFailsOnlyTheRequestsInFlight(t *testing.T) {
 	client, east, south := w.meshed("team/client"), w.podIn("east", "shop/web-east").inject(), w.podIn("south", "shop/web-south").inject()
 	program := east.serveHTTP(80)
 	south.serveHTTP(80)
-	w.Object(catalog.KindPolicy, "shop/web", catalog.Policy{RegionOrder: []string{"east", "south"}, Ramp: new(catalog.Duration)})
+	w.Object(catalog.KindPolicy, "shop/web", catalog.Policy{RegionOrder: []string{"east", "south"}})
 	l := client.sendLoad(w.federate(east, south))
 	l.AwaitAnswers(streak, "web-east")
 

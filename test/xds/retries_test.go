@@ -215,12 +215,12 @@ func TestASentRequestIsRepeatedOnceAndOnlyInItsRegion(t *testing.T) {
 				west = []string{freeAddress(t).String()} // which refuses connections, so that requests fail over
 			}
 			s := xdsserver.New(t)
+			s.Object(catalog.KindPolicy, "shop/checkout", catalog.Policy{RegionOrder: []string{"west", "east", "south"}})
 			s.Export(
 				xdsserver.Set("shop/checkout", "west", west...),
 				xdsserver.Set("shop/checkout", "east", servers.start(t, "east", tt.east)...),
 				xdsserver.Set("shop/checkout", "south", servers.start(t, "south", 3)...),
 			)
-			s.Object(catalog.KindPolicy, "shop/checkout", catalog.Policy{RegionOrder: []string{"west", "east", "south"}})
 			f := &failingService{proxy: envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{}, delta)}
 			gets(t, f.proxy, "checkout.shop", "200 "+first)
 			response, _ := f.send(t, "GET", tt.path, nil)

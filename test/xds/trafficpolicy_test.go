@@ -41,7 +41,7 @@ func TestLanguagesAcceptTrafficPolicies(t *testing.T) {
 		if l.name == "java" { // its outlier detection can hang a call whenever a connection is dropped, so it comes last
 			others = limits
 		}
-		s.Object(catalog.KindPolicy, "shop/checkout", catalog.Policy{Weights: map[string]uint32{"west": 3, "east": 1}, Ramp: new(catalog.Duration)})
+		s.Object(catalog.KindPolicy, "shop/checkout", catalog.Policy{Weights: map[string]uint32{"west": 3, "east": 1}})
 		for i, balancer := range []string{
 			`{"type": "LeastRequest", "slowStart": {"window": "1m"}}`, `{"type": "BackendUtilization"}`,
 			`{"consistentHash": {"cookie": {"name": "session"}}}`, `{"consistentHash": {"header": "x-absent"}}`,

@@ -147,8 +147,11 @@ func (s *Server) Withdraw(set *catalog.EndpointSet) {
 	s.Publish(regionOf(set))
 }
 
-// Object writes an object, or deletes it if spec is nil.
+// Object writes an object, or deletes it if spec is nil. A service's policy inherits from the default one, as if it were applied.
 func (s *Server) Object(kind catalog.ObjectKind, name string, spec any) {
+	if policy, ok := spec.(catalog.Policy); ok && name != catalog.DefaultPolicy {
+		spec = policy.ForStorage()
+	}
 	s.Publish(Region, catalog.Record{Object: &catalog.Object{
 		ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: must.Get(json.Marshal(spec)), Deleted: spec == nil,
 		Version: catalog.ObjectVersion{Generation: s.writes + 1, Region: Region},
