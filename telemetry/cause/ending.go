@@ -24,7 +24,7 @@ type Ending struct {
 	Flags string
 	// Reason is a word of [ir.Reasons]. A response that began well has none.
 	Reason string
-	// Mark is the value of [ir.CauseHeader].
+	// Mark is the value of [ir.CauseHeader], or what [ir.GotNothing] describes.
 	Mark string
 	// Connected is true if the request was sent to an endpoint.
 	Connected bool
@@ -97,7 +97,7 @@ func (e *Ending) Cause() signals.Cause {
 	if e.OwnAnswer && !e.hasFlag("NC") { // whatever else Envoy answers there, such as 501, is the fault of the request
 		return cmp.Or(e.ofFilter(), signals.NoRoute)
 	}
-	if own := cmp.Or(e.ofServersEnvoy(), e.ofFilter(), e.ofRouter()); own != "" {
+	if own := cmp.Or(e.ofServersEnvoy(), e.ofEarlierAttempts(), e.ofFilter(), e.ofRouter()); own != "" {
 		return own
 	}
 	switch own := e.Reason == ir.OtherReason && !e.AtGateway; {
@@ -179,6 +179,25 @@ func (e *Ending) ofServersEnvoy() signals.Cause {
 		return ""
 	}
 	return signals.Cause(e.Mark)
+}
+
+// earlierAttempts reads the mark of a request that the caller's Envoy would not send again. Both results are empty for any other.
+func (e *Ending) earlierAttempts() (got, version string) {
+	got, version, _ = strings.Cut(e.Mark, "-")
+	if !strings.HasPrefix(version, "HTTP/") {
+		return "", ""
+	}
+	return got, version
+}
+
+func (e *Ending) ofEarlierAttempts() signals.Cause {
+	switch got, _ := e.earlierAttempts(); got {
+	case ir.GotNothing, ir.GotReset:
+		return signals.Reset
+	case ir.GotInvalid:
+		return signals.ProtocolError
+	}
+	return ""
 }
 
 // ofFilter returns why the caller's Envoy has answered without trying to reach an endpoint.

@@ -1,6 +1,7 @@
 package cause
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,9 +13,12 @@ import (
 // WrongProtocol describes the mistake of a caller whose request has failed with a cause, because it used a version of HTTP that
 // the port of a cluster does not declare. Otherwise it returns "". Many servers speak both versions, so the version alone is no
 // mistake.
-func WrongProtocol(v *ir.View, c signals.Cause, cluster, version string) string {
+func (e *Ending) WrongProtocol(v *ir.View, c signals.Cause, cluster, version string) string {
+	got, sent := e.earlierAttempts()
+	version = cmp.Or(sent, version)
 	// A gRPC server closes the connection, and may have sent its first frame by then.
-	if c != signals.ProtocolError && (c != signals.Reset || version != "HTTP/1.1") || cluster == "" || ir.IsExternal(cluster) {
+	mayBeMismatch := c == signals.ProtocolError || c == signals.Reset && (version == "HTTP/1.1" || got == ir.GotNothing)
+	if !mayBeMismatch || cluster == "" || ir.IsExternal(cluster) {
 		return ""
 	}
 	_, _, local := ir.ParseLocalCluster(cluster)

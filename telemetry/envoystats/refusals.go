@@ -69,7 +69,7 @@ func (r *recentDenials) orRecent(call cause.Call, current denial, now time.Time)
 // verdictOf completes the cause of a series with what the policies and the port say.
 func (m *reading) verdictOf(s *series, e *cause.Ending, c signals.Cause) verdict {
 	v := m.verdictOfPolicies(s, e, c)
-	if mismatch := cause.WrongProtocol(m.destinations.view, v.cause, s.item(ir.ClusterItem), s.protocol); mismatch != "" {
+	if mismatch := e.WrongProtocol(m.destinations.view, v.cause, s.item(ir.ClusterItem), s.protocol); mismatch != "" {
 		return verdict{signals.WrongProtocol, mismatch}
 	}
 	if text := s.item(ir.StatusItem); v.cause == "" && text != "" && !e.External {

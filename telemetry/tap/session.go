@@ -232,7 +232,7 @@ func (s *session) offer(identity string, e *entry) {
 	}
 	r.Service, r.Version = called.String(), to.version.String()
 	s.nameRule(r, e, ending, called, to)
-	if !ending.AtGateway && cause.WrongProtocol(s.view, signals.Cause(r.GetCause()), e[ir.TapCluster], e.details().protocol) != "" {
+	if !ending.AtGateway && ending.WrongProtocol(s.view, signals.Cause(r.GetCause()), e[ir.TapCluster], e.details().protocol) != "" {
 		r.Cause = string(signals.WrongProtocol)
 	}
 	// The cause stays with the server, because a server that stops reading also stalls a large upload.

@@ -88,30 +88,7 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 		Serve:   map[netip.AddrPort]netip.AddrPort{strict: netip.MustParseAddrPort(alive), dead: freeAddress(t)},
 	}, delta)
 
-	var tapped sync.Map // by service
-	ctx, stop := context.WithCancel(t.Context())
-	var tapping sync.WaitGroup
-	defer tapping.Wait()
-	defer stop()
-	tapping.Go(func() {
-		watch := &tappb.WatchRequest{Service: "shop/*", Duration: durationpb.New(tap.MaxDuration), MaxRate: tap.MaxRate}
-		_ = s.Taps.Watch(ctx, watch, func(response *tappb.WatchResponse) error { // it ends with the context
-			for _, r := range response.GetRequests() {
-				tapped.Store(r.GetService(), r.GetCause()+": "+r.GetTransportFailure())
-			}
-			return nil
-		})
-	})
-	awaitTap := func(service, want string, send func()) {
-		await.Until(t, xdsserver.Patience, "a tapped request to "+service, func() error {
-			send()
-			found, _ := tapped.Load(service)
-			return hasPrefix(found, want)
-		})
-	}
-	s.Export(xdsserver.Set("shop/probe", "west", alive)) // a tap follows the services of its namespace
-	awaitTap("shop/probe", ": ", func() { ask(t.Context(), proxy, "probe.shop", "/") })
-
+	awaitTap := tapCauses(t, s, proxy, alive)
 	cases := []struct{ service, cause, line, tapped string }{
 		{"web", "grpc-error", " plaintext [grpc-error]: 2xx=1 grpc=1 errors=1", ""},
 		{"invents", "server-error", " plaintext [server-error]: 5xx=1 errors=1", ""},
@@ -155,14 +132,99 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 			cluster = " in east-1"
 		}
 		s.Received.Await(t, "shop/"+c.service, from+c.service+cluster+c.line)
-		awaitTap("shop/"+c.service, c.cause+": "+c.tapped, func() {})
+		awaitTap("shop/"+c.service, c.cause+": "+c.tapped)
 	}
 	s.Received.Await(t, "shop/strict", from+"strict [plaintext-refused mtlspolicy/shop/strict]: connections=1")
-	awaitTap("shop/strict", "plaintext-refused: plaintext", func() {})
+	awaitTap("shop/strict", "plaintext-refused: plaintext")
 	await.Until(t, xdsserver.Patience, "the closed connection", func() error {
 		lines := s.Received.Lines("shop/closing")
 		return hasPrefix(strings.Join(lines, "\n"), from+"closing in east-1 plaintext [closed]: connections=1 failures=1")
 	})
+}
+
+// tapCauses starts a tap of the namespace shop, and returns when it sees the proxy's requests to a server. The result waits until
+// the last request to a service begins like "CAUSE: TRANSPORT FAILURE".
+func tapCauses(t *testing.T, s *xdsserver.Server, proxy netip.AddrPort, server string) func(service, want string) {
+	var tapped sync.Map // by service
+	var tapping sync.WaitGroup
+	t.Cleanup(tapping.Wait)
+	tapping.Go(func() {
+		watch := &tappb.WatchRequest{Service: "shop/*", Duration: durationpb.New(tap.MaxDuration), MaxRate: tap.MaxRate}
+		_ = s.Taps.Watch(t.Context(), watch, func(response *tappb.WatchResponse) error { // it ends with the context
+			for _, r := range response.GetRequests() {
+				tapped.Store(r.GetService(), r.GetCause()+": "+r.GetTransportFailure())
+			}
+			return nil
+		})
+	})
+	shows := func(service, want string) error {
+		found, _ := tapped.Load(service)
+		return hasPrefix(found, want)
+	}
+	s.Export(xdsserver.Set("shop/probe", "west", server)) // a tap follows the services of its namespace
+	await.Until(t, xdsserver.Patience, "the tap to begin", func() error {
+		ask(t.Context(), proxy, "probe.shop", "/")
+		return shows("shop/probe", ": ")
+	})
+	return func(service, want string) {
+		t.Helper()
+		await.Until(t, xdsserver.Patience, "a tapped request to "+service, func() error { return shows(service, want) })
+	}
+}
+
+// Envoy sends each GET twice, and then answers it without the version of HTTP or the reasons of those attempts.
+func TestARepeatedRequestIsTheCallersFaultOnlyWithTheWrongVersionOfHTTP(t *testing.T) {
+	t.Parallel()
+	s := xdsserver.New(t)
+	onlyHTTP1 := httptest.NewServer(http.NotFoundHandler())
+	defer onlyHTTP1.Close()
+	resets := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	resets.Config.Protocols = new(http.Protocols)
+	resets.Config.Protocols.SetHTTP1(true)
+	resets.Config.Protocols.SetUnencryptedHTTP2(true)
+	resets.Start()
+	defer resets.Close()
+	s.Export(
+		xdsserver.Set("shop/grpc", "west", plainServer(t, "any")),
+		declaringHTTP(xdsserver.Set("shop/old", "west", onlyHTTP1.Listener.Addr().String())),
+		declaringHTTP(xdsserver.Set("shop/both", "west", resets.Listener.Addr().String())),
+		tcpService(t, "shop/closes", func(conn *net.TCPConn) {
+			_, _ = conn.Read(make([]byte, 4096))
+			_ = conn.Close()
+		}),
+	)
+	proxy := envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{}, delta)
+	awaitTap := tapCauses(t, s, proxy, onlyHTTP1.Listener.Addr().String())
+	cases := []struct {
+		service  string
+		useHTTP2 bool
+		cause    string
+	}{
+		{"grpc", false, "wrong-protocol HTTP/1.1 to port 80, which declares grpc"},
+		{"old", true, "wrong-protocol HTTP/2 to port 80, which declares http"},
+		{"both", true, "reset"},
+		{"closes", true, "reset"},
+	}
+	for _, c := range cases {
+		transport := &http.Transport{Protocols: new(http.Protocols), DisableKeepAlives: true}
+		transport.Protocols.SetHTTP1(!c.useHTTP2)
+		transport.Protocols.SetUnencryptedHTTP2(c.useHTTP2)
+		request := must.Get(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+proxy.String(), nil))
+		request.Host = c.service + ".shop"
+		response, err := transport.RoundTrip(request)
+		must.OK(t, err)
+		must.OK(t, response.Body.Close())
+	}
+	for _, c := range cases {
+		word, _, _ := strings.Cut(c.cause, " ")
+		awaitTap("shop/"+c.service, word+": ")
+		await.Until(t, xdsserver.Patience, "the cause of the request to "+c.service, func() error {
+			if lines := s.Received.Lines("shop/" + c.service); len(lines) != 1 || !strings.HasSuffix(lines[0], "["+c.cause+"]: 5xx=1 errors=1") {
+				return fmt.Errorf("expected one failure with %q, found %q", c.cause, lines)
+			}
+			return nil
+		})
+	}
 }
 
 func TestTheCallsOfADeniedCallerToAProxylessServerAreRefusals(t *testing.T) {

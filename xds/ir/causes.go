@@ -22,6 +22,14 @@ var MarkedCauses = []signals.Cause{
 	signals.Denied, signals.RateLimited, signals.LimitUnavailable, signals.ProgramDown, signals.Reset, signals.ProtocolError,
 }
 
+// The caller's own Envoy marks a request that it will not send again with what the server has sent, a hyphen, and the version of HTTP.
+const (
+	// GotNothing means that the connection ended. In HTTP/2 it also stands for bytes that are no frames, since no stream counts those.
+	GotNothing = "nothing"
+	GotReset   = "reset"
+	GotInvalid = "invalid"
+)
+
 // A series of requests that may have failed has further items among its response flags, each NAME=VALUE.
 // The keys of [GuardsMetadataKey] are items too. Failed connections have their flags behind the version of TLS.
 const (

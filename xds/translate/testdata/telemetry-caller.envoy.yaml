@@ -202,8 +202,10 @@ listeners:
                                                         metadata:set("federator.sent", "endpoint", endpoint)
                                                       else
                                                         metadata:set("federator.answer", "at", sent.endpoint or first .. "/")
-                                                        -- Envoy has forgotten why the attempts failed. A reset has no bytes, or 13 in HTTP/2.
-                                                        metadata:set("federator.answer", "mark", received % 13 == 0 and "reset" or "protocol-error")
+                                                        -- Envoy has forgotten why the attempts failed; see ir.GotNothing. The reset of an HTTP/2 stream has 13 bytes.
+                                                        local answer = received == "0" and "nothing" or received % 13 == 0 and "reset" or "invalid"
+                                                        local version = handle:streamInfo():protocol() == "HTTP/2" and "HTTP/2" or "HTTP/1.1"
+                                                        metadata:set("federator.answer", "mark", answer .. "-" .. version)
                                                         handle:respond({[":status"] = "503", ["content-type"] = "text/plain"}, "the server gave no valid response")
                                                       end
                                                     end
@@ -913,8 +915,10 @@ listeners:
                                                         metadata:set("federator.sent", "endpoint", endpoint)
                                                       else
                                                         metadata:set("federator.answer", "at", sent.endpoint or first .. "/")
-                                                        -- Envoy has forgotten why the attempts failed. A reset has no bytes, or 13 in HTTP/2.
-                                                        metadata:set("federator.answer", "mark", received % 13 == 0 and "reset" or "protocol-error")
+                                                        -- Envoy has forgotten why the attempts failed; see ir.GotNothing. The reset of an HTTP/2 stream has 13 bytes.
+                                                        local answer = received == "0" and "nothing" or received % 13 == 0 and "reset" or "invalid"
+                                                        local version = handle:streamInfo():protocol() == "HTTP/2" and "HTTP/2" or "HTTP/1.1"
+                                                        metadata:set("federator.answer", "mark", answer .. "-" .. version)
                                                         handle:respond({[":status"] = "503", ["content-type"] = "text/plain"}, "the server gave no valid response")
                                                       end
                                                     end
