@@ -20,7 +20,8 @@ var (
 	codeRootOpen = problem.Declare("root-open", problem.Warning, "Every region can obtain the root",
 		"The admins of any region can [reach the root's keys](security.md#who-can-reach-the-roots-keys).")
 	codeObjectUnsigned = problem.Declare("object-unsigned", problem.Warning, "Object is not signed",
-		"A region replicates an object that the writing region has not [signed](security.md#signed-objects).")
+		"A region replicates an object that the writing region has not [signed](security.md#signed-objects).",
+		problem.Timeout) // a signature follows its write
 )
 
 // maxNamed is how many regions or objects a message names.

@@ -200,6 +200,11 @@ func TestFindCauses(t *testing.T) {
 			o.add("warning", "region-silent", "region east").Regions = []string{"east"}
 			o.add("error", "no-leader", "region west").Regions = []string{"west"}
 		}, [][]string{{"replica east/east-0 (replica-paused)", "region east (region-silent)"}, {"region west (no-leader)"}}},
+		"a late signature": {func(o *outage) {
+			o.pause("warning", "west-0", "west")
+			o.add("warning", "object-unsigned", "region east").Replicas = []string{"west-0"}
+			o.add("warning", "object-unsigned", "region north") // west-1 has no pauses, and lacks it too
+		}, [][]string{{"replica west-0 (replica-paused)", "region east (object-unsigned)"}, {"region north (object-unsigned)"}}},
 		"a pause that explains nothing": {func(o *outage) { o.pause("info", "west-0", "west") }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
