@@ -88,7 +88,7 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 		Serve:   map[netip.AddrPort]netip.AddrPort{strict: netip.MustParseAddrPort(alive), dead: freeAddress(t)},
 	}, delta)
 
-	awaitTap := tapCauses(t, s, proxy, alive)
+	seen := startTap(t, s, proxy, alive)
 	cases := []struct{ service, cause, line, tapped string }{
 		{"web", "grpc-error", " plaintext [grpc-error]: 2xx=1 grpc=1 errors=1", ""},
 		{"invents", "server-error", " plaintext [server-error]: 5xx=1 errors=1", ""},
@@ -132,44 +132,54 @@ func TestEnvoySaysWhyRequestsAndConnectionsFail(t *testing.T) {
 			cluster = " in east-1"
 		}
 		s.Received.Await(t, "shop/"+c.service, from+c.service+cluster+c.line)
-		awaitTap("shop/"+c.service, c.cause+": "+c.tapped)
+		seen.await("shop/"+c.service, c.cause+": "+c.tapped)
 	}
 	s.Received.Await(t, "shop/strict", from+"strict [plaintext-refused mtlspolicy/shop/strict]: connections=1")
-	awaitTap("shop/strict", "plaintext-refused: plaintext")
+	seen.await("shop/strict", "plaintext-refused: plaintext")
 	await.Until(t, xdsserver.Patience, "the closed connection", func() error {
 		lines := s.Received.Lines("shop/closing")
 		return hasPrefix(strings.Join(lines, "\n"), from+"closing in east-1 plaintext [closed]: connections=1 failures=1")
 	})
 }
 
-// tapCauses starts a tap of the namespace shop, and returns when it sees the proxy's requests to a server. The result waits until
-// the last request to a service begins like "CAUSE: TRANSPORT FAILURE".
-func tapCauses(t *testing.T, s *xdsserver.Server, proxy netip.AddrPort, server string) func(service, want string) {
-	var tapped sync.Map // by service
+// tapped has the last request to each service that a tap has shown.
+type tapped struct {
+	t    *testing.T
+	last sync.Map
+}
+
+// startTap taps the namespace shop, and returns when it sees the proxy's requests to a server.
+func startTap(t *testing.T, s *xdsserver.Server, proxy netip.AddrPort, server string) *tapped {
+	seen := &tapped{t: t}
 	var tapping sync.WaitGroup
 	t.Cleanup(tapping.Wait)
 	tapping.Go(func() {
 		watch := &tappb.WatchRequest{Service: "shop/*", Duration: durationpb.New(tap.MaxDuration), MaxRate: tap.MaxRate}
 		_ = s.Taps.Watch(t.Context(), watch, func(response *tappb.WatchResponse) error { // it ends with the context
 			for _, r := range response.GetRequests() {
-				tapped.Store(r.GetService(), r.GetCause()+": "+r.GetTransportFailure())
+				seen.last.Store(r.GetService(), r)
 			}
 			return nil
 		})
 	})
-	shows := func(service, want string) error {
-		found, _ := tapped.Load(service)
-		return hasPrefix(found, want)
-	}
 	s.Export(xdsserver.Set("shop/probe", "west", server)) // a tap follows the services of its namespace
-	await.Until(t, xdsserver.Patience, "the tap to begin", func() error {
+	await.True(t, xdsserver.Patience, "the tap to begin", func() bool {
 		ask(t.Context(), proxy, "probe.shop", "/")
-		return shows("shop/probe", ": ")
+		_, found := seen.last.Load("shop/probe")
+		return found
 	})
-	return func(service, want string) {
-		t.Helper()
-		await.Until(t, xdsserver.Patience, "a tapped request to "+service, func() error { return shows(service, want) })
-	}
+	return seen
+}
+
+// await returns the last request to a service, when that begins like "CAUSE: TRANSPORT FAILURE".
+func (seen *tapped) await(service, want string) (r *tappb.Request) {
+	seen.t.Helper()
+	await.Until(seen.t, xdsserver.Patience, "a tapped request to "+service, func() error {
+		found, _ := seen.last.Load(service)
+		r, _ = found.(*tappb.Request)
+		return hasPrefix(r.GetCause()+": "+r.GetTransportFailure(), want)
+	})
+	return r
 }
 
 // Envoy sends each GET twice, and then answers it without the version of HTTP or the reasons of those attempts.
@@ -194,7 +204,7 @@ func TestARepeatedRequestIsTheCallersFaultOnlyWithTheWrongVersionOfHTTP(t *testi
 		}),
 	)
 	proxy := envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{}, delta)
-	awaitTap := tapCauses(t, s, proxy, onlyHTTP1.Listener.Addr().String())
+	seen := startTap(t, s, proxy, onlyHTTP1.Listener.Addr().String())
 	cases := []struct {
 		service  string
 		useHTTP2 bool
@@ -217,13 +227,27 @@ func TestARepeatedRequestIsTheCallersFaultOnlyWithTheWrongVersionOfHTTP(t *testi
 	}
 	for _, c := range cases {
 		word, _, _ := strings.Cut(c.cause, " ")
-		awaitTap("shop/"+c.service, word+": ")
+		seen.await("shop/"+c.service, word+": ")
 		await.Until(t, xdsserver.Patience, "the cause of the request to "+c.service, func() error {
 			if lines := s.Received.Lines("shop/" + c.service); len(lines) != 1 || !strings.HasSuffix(lines[0], "["+c.cause+"]: 5xx=1 errors=1") {
 				return fmt.Errorf("expected one failure with %q, found %q", c.cause, lines)
 			}
 			return nil
 		})
+	}
+}
+
+func TestATapNamesTheEndpointThatFailedAndNotTheOneThatEnvoyChoseNext(t *testing.T) {
+	t.Parallel()
+	s := xdsserver.New(t)
+	servers := &crashingServers{got: map[string]int{}}
+	west, east := servers.start(t, "west", 1), servers.start(t, "east", 1)
+	s.Export(declaringHTTP(xdsserver.Set("shop/checkout", "west", west...)), declaringHTTP(xdsserver.Set("shop/checkout", "east", east...)))
+	proxy := envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{}, delta)
+	seen := startTap(t, s, proxy, east[0])
+	ask(t.Context(), proxy, "checkout.shop", "/reset")
+	if r := seen.await("shop/checkout", "reset: "); r.GetRegion() != "west" || r.GetEndpoint() != west[0] {
+		t.Errorf("expected %s in west, found %v", west[0], r)
 	}
 }
 
@@ -243,8 +267,8 @@ func TestTheCallsOfADeniedCallerToAProxylessServerAreRefusals(t *testing.T) {
 	})
 }
 
-func hasPrefix(found any, prefix string) error {
-	if text, _ := found.(string); !strings.HasPrefix(text, prefix) {
+func hasPrefix(text, prefix string) error {
+	if !strings.HasPrefix(text, prefix) {
 		return fmt.Errorf("expected %q, found %q", prefix, text)
 	}
 	return nil

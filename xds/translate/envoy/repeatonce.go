@@ -46,7 +46,7 @@ var repeatOnceScript string
 // repeatOnce returns that filter for a caller in a region.
 func repeatOnce(region string) *hcmv3.HttpFilter {
 	values := "%UPSTREAM_HEADER_BYTES_SENT%,%UPSTREAM_WIRE_BYTES_RECEIVED%,%CEL(upstream.locality.region)%," +
-		formatLiteral(region) + "," + endpointField
+		formatLiteral(region) + "," + addressField + "," + endpointField
 	tell := &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{RequestMutations: appendHeader(attemptHeader, values)}}
 	script := &luav3.Lua{
 		DefaultSourceCode: translate.InlineText(repeatOnceScript),
@@ -113,8 +113,13 @@ func tryEachPriorityOnce(policy *routev3.RetryPolicy) {
 
 // endpointThatFailed replaces the format string of a failed request's endpoint. If the script has answered, Envoy has already
 // chosen another endpoint, which never got the request.
-func endpointThatFailed(format string) string {
+func endpointThatFailed(format string) string { return unlessScriptKept(ir.EndpointLabel, format) }
+
+// addressThatFailed is the same for [addressField].
+func addressThatFailed() string { return unlessScriptKept("address", addressField) }
+
+func unlessScriptKept(key, format string) string {
 	command, parameter, _ := strings.Cut(strings.Trim(format, "%)"), "(")
 	const either = `%%COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"%s:%s"},{"command":%q,"param":%q}]})%%`
-	return fmt.Sprintf(either, answerMetadata, ir.EndpointLabel, command, parameter)
+	return fmt.Sprintf(either, answerMetadata, key, command, parameter)
 }

@@ -1,7 +1,7 @@
 -- Runs before an attempt to send an idempotent request; see repeatonce.go.
 function envoy_on_request(handle)
   local values = handle:headers():get("x-federator-attempt")
-  local bytes, received, region, home, endpoint = string.match(values, "^(%d+),(%d+),(.-),(.-),(.*)$")
+  local bytes, received, region, home, address, endpoint = string.match(values, "^(%d+),(%d+),(.-),(.-),(.-),(.*)$")
   handle:headers():remove("x-federator-attempt")
   if region == "" or region == "-" then region = home end
   local metadata = handle:streamInfo():dynamicMetadata()
@@ -12,8 +12,10 @@ function envoy_on_request(handle)
   elseif region == first and bytes == (sent.bytes or bytes) then
     metadata:set("federator.sent", "bytes", bytes)
     metadata:set("federator.sent", "endpoint", endpoint)
+    metadata:set("federator.sent", "address", address)
   else
     metadata:set("federator.answer", "at", sent.endpoint or first .. "/")
+    metadata:set("federator.answer", "address", sent.address or "unknown")
     -- Envoy has forgotten why the attempts failed; see ir.GotNothing. The reset of an HTTP/2 stream has 13 bytes.
     local answer = received == "0" and "nothing" or received % 13 == 0 and "reset" or "invalid"
     local version = handle:streamInfo():protocol() == "HTTP/2" and "HTTP/2" or "HTTP/1.1"

@@ -40,6 +40,7 @@ const (
 	endpointField = "%UPSTREAM_METADATA(" + ir.MetadataKey + ":" + ir.EndpointLabel + ")%"
 	// endpointNameField is for a filter all of whose endpoints have passed [ir.NameEndpoints]. Others would show their address.
 	endpointNameField = "%UPSTREAM_HOST_NAME%"
+	addressField      = "%UPSTREAM_HOST%"
 	tlsField          = "%UPSTREAM_TLS_VERSION%"
 	// maxSeries limits each kind of statistic in one Envoy.
 	maxSeries = 2000

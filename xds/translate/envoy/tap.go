@@ -31,10 +31,10 @@ func (a Observer) tapCalls(m *hcmv3.HttpConnectionManager, target string) {
 	const items = "," + ir.UploadItem + "=%REQUEST_DURATION%," + ir.DeadlineItem + "=%REQ(" + ir.DeadlineHeader + "):10%"
 	m.AccessLog = append(m.AccessLog, tapLog(key, [ir.TapLines]string{
 		ir.TapDetails:  strings.Replace(requestDetails(), flags, flags+items, 1),
-		ir.TapUpstream: "%UPSTREAM_HOST%",
+		ir.TapUpstream: addressThatFailed(),
 		ir.TapTarget:   target,
 		ir.TapCluster:  ClusterAsTarget,
-		ir.TapEndpoint: endpointField,
+		ir.TapEndpoint: endpointThatFailed(endpointField),
 		ir.TapTLS:      tlsField,
 		ir.TapGuards:   "%METADATA(ROUTE:" + ir.GuardsMetadataKey + ")%",
 	}))

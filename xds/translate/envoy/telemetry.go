@@ -44,7 +44,7 @@ func (r recorder) recordRequests(m *hcmv3.HttpConnectionManager) {
 	m.AccessLog = append(m.AccessLog, r.accessLog(failedRequests(), map[string]string{
 		"protocol": "%PROTOCOL%", "method": "%REQ(:METHOD)%", "authority": "%REQ(:AUTHORITY)%", "path": "%PATH(NQ:ORIG_OR_PATH)%",
 		"status": "%RESPONSE_CODE%", "grpc_status": "%GRPC_STATUS(SNAKE_STRING)%", "details": "%RESPONSE_CODE_DETAILS%",
-		"request_id": "%REQ(X-REQUEST-ID)%", "trace_id": "%TRACE_ID%",
+		"request_id": "%REQ(X-REQUEST-ID)%", "trace_id": "%TRACE_ID%", "upstream": addressThatFailed(),
 	})...)
 	if r.Tracing == nil {
 		return
@@ -81,7 +81,7 @@ func parentBasedSampler(percentage float64) *corev3.TypedExtensionConfig {
 
 // recordConnections logs each connection of a TCP proxy when it closes.
 func (r recorder) recordConnections(proxy *tcpv3.TcpProxy) {
-	proxy.AccessLog = append(proxy.AccessLog, r.accessLog(flagged(), map[string]string{"protocol": "TCP"})...)
+	proxy.AccessLog = append(proxy.AccessLog, r.accessLog(flagged(), map[string]string{"protocol": "TCP", "upstream": addressField})...)
 }
 
 func (r recorder) accessLog(errors *accesslogv3.AccessLogFilter, more map[string]string) []*accesslogv3.AccessLog {
@@ -90,7 +90,7 @@ func (r recorder) accessLog(errors *accesslogv3.AccessLogFilter, more map[string
 	}
 	fields := ir.StringStruct(r.fields, more, map[string]string{
 		"time": "%START_TIME%", "duration_ms": "%DURATION%", "bytes_received": "%BYTES_RECEIVED%", "bytes_sent": "%BYTES_SENT%",
-		"flags": "%RESPONSE_FLAGS%", "upstream": "%UPSTREAM_HOST%", "attempts": "%UPSTREAM_REQUEST_ATTEMPT_COUNT%",
+		"flags": "%RESPONSE_FLAGS%", "attempts": "%UPSTREAM_REQUEST_ATTEMPT_COUNT%",
 	})
 	format := &corev3.SubstitutionFormatString{Format: &corev3.SubstitutionFormatString_JsonFormat{JsonFormat: fields}}
 	sink := &streamlogv3.StdoutAccessLog{AccessLogFormat: &streamlogv3.StdoutAccessLog_LogFormat{LogFormat: format}}

@@ -180,7 +180,7 @@ listeners:
                                                     - append:
                                                         header:
                                                           key: x-federator-attempt
-                                                          value: '%UPSTREAM_HEADER_BYTES_SENT%,%UPSTREAM_WIRE_BYTES_RECEIVED%,%CEL(upstream.locality.region)%,west,%UPSTREAM_METADATA(federator:at)%'
+                                                          value: '%UPSTREAM_HEADER_BYTES_SENT%,%UPSTREAM_WIRE_BYTES_RECEIVED%,%CEL(upstream.locality.region)%,west,%UPSTREAM_HOST%,%UPSTREAM_METADATA(federator:at)%'
                                                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
                                             - name: script
                                               typed_config:
@@ -190,7 +190,7 @@ listeners:
                                                     -- Runs before an attempt to send an idempotent request; see repeatonce.go.
                                                     function envoy_on_request(handle)
                                                       local values = handle:headers():get("x-federator-attempt")
-                                                      local bytes, received, region, home, endpoint = string.match(values, "^(%d+),(%d+),(.-),(.-),(.*)$")
+                                                      local bytes, received, region, home, address, endpoint = string.match(values, "^(%d+),(%d+),(.-),(.-),(.-),(.*)$")
                                                       handle:headers():remove("x-federator-attempt")
                                                       if region == "" or region == "-" then region = home end
                                                       local metadata = handle:streamInfo():dynamicMetadata()
@@ -201,8 +201,10 @@ listeners:
                                                       elseif region == first and bytes == (sent.bytes or bytes) then
                                                         metadata:set("federator.sent", "bytes", bytes)
                                                         metadata:set("federator.sent", "endpoint", endpoint)
+                                                        metadata:set("federator.sent", "address", address)
                                                       else
                                                         metadata:set("federator.answer", "at", sent.endpoint or first .. "/")
+                                                        metadata:set("federator.answer", "address", sent.address or "unknown")
                                                         -- Envoy has forgotten why the attempts failed; see ir.GotNothing. The reset of an HTTP/2 stream has 13 bytes.
                                                         local answer = received == "0" and "nothing" or received % 13 == 0 and "reset" or "invalid"
                                                         local version = handle:streamInfo():protocol() == "HTTP/2" and "HTTP/2" or "HTTP/1.1"

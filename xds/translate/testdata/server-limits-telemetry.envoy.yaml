@@ -214,7 +214,7 @@ listeners:
                         status: '%RESPONSE_CODE%'
                         time: '%START_TIME%'
                         trace_id: '%TRACE_ID%'
-                        upstream: '%UPSTREAM_HOST%'
+                        upstream: '%COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:address"},{"command":"UPSTREAM_HOST","param":""}]})%'
               early_header_mutation_extensions:
                 - name: x-federator-caller
                   typed_config:

@@ -237,7 +237,7 @@ listeners:
                                                     - append:
                                                         header:
                                                           key: x-federator-attempt
-                                                          value: '%UPSTREAM_HEADER_BYTES_SENT%,%UPSTREAM_WIRE_BYTES_RECEIVED%,%CEL(upstream.locality.region)%,west,%UPSTREAM_METADATA(federator:at)%'
+                                                          value: '%UPSTREAM_HEADER_BYTES_SENT%,%UPSTREAM_WIRE_BYTES_RECEIVED%,%CEL(upstream.locality.region)%,west,%UPSTREAM_HOST%,%UPSTREAM_METADATA(federator:at)%'
                                                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
                                             - name: script
                                               typed_config:
@@ -247,7 +247,7 @@ listeners:
                                                     -- Runs before an attempt to send an idempotent request; see repeatonce.go.
                                                     function envoy_on_request(handle)
                                                       local values = handle:headers():get("x-federator-attempt")
-                                                      local bytes, received, region, home, endpoint = string.match(values, "^(%d+),(%d+),(.-),(.-),(.*)$")
+                                                      local bytes, received, region, home, address, endpoint = string.match(values, "^(%d+),(%d+),(.-),(.-),(.-),(.*)$")
                                                       handle:headers():remove("x-federator-attempt")
                                                       if region == "" or region == "-" then region = home end
                                                       local metadata = handle:streamInfo():dynamicMetadata()
@@ -258,8 +258,10 @@ listeners:
                                                       elseif region == first and bytes == (sent.bytes or bytes) then
                                                         metadata:set("federator.sent", "bytes", bytes)
                                                         metadata:set("federator.sent", "endpoint", endpoint)
+                                                        metadata:set("federator.sent", "address", address)
                                                       else
                                                         metadata:set("federator.answer", "at", sent.endpoint or first .. "/")
+                                                        metadata:set("federator.answer", "address", sent.address or "unknown")
                                                         -- Envoy has forgotten why the attempts failed; see ir.GotNothing. The reset of an HTTP/2 stream has 13 bytes.
                                                         local answer = received == "0" and "nothing" or received % 13 == 0 and "reset" or "invalid"
                                                         local version = handle:streamInfo():protocol() == "HTTP/2" and "HTTP/2" or "HTTP/1.1"
@@ -335,7 +337,7 @@ listeners:
                         status: '%RESPONSE_CODE%'
                         time: '%START_TIME%'
                         trace_id: '%TRACE_ID%'
-                        upstream: '%UPSTREAM_HOST%'
+                        upstream: '%COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:address"},{"command":"UPSTREAM_HOST","param":""}]})%'
                 - name: telemetry
                   filter:
                     and_filter:
@@ -378,7 +380,7 @@ listeners:
                         status: '%RESPONSE_CODE%'
                         time: '%START_TIME%'
                         trace_id: '%TRACE_ID%'
-                        upstream: '%UPSTREAM_HOST%'
+                        upstream: '%COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:address"},{"command":"UPSTREAM_HOST","param":""}]})%'
                 - name: egress
                   filter:
                     extension_filter:
@@ -768,10 +770,10 @@ listeners:
                       string_value: |-
                         %METADATA(VIRTUAL_HOST:federator:target)%
                         %UPSTREAM_CLUSTER_RAW%
-                        %UPSTREAM_METADATA(federator:at)%
+                        %COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:at"},{"command":"UPSTREAM_METADATA","param":"federator:at"}]})%
                         %UPSTREAM_TLS_VERSION%
 
-                        %UPSTREAM_HOST%
+                        %COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:address"},{"command":"UPSTREAM_HOST","param":""}]})%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%
@@ -2928,7 +2930,7 @@ listeners:
                                                     - append:
                                                         header:
                                                           key: x-federator-attempt
-                                                          value: '%UPSTREAM_HEADER_BYTES_SENT%,%UPSTREAM_WIRE_BYTES_RECEIVED%,%CEL(upstream.locality.region)%,west,%UPSTREAM_METADATA(federator:at)%'
+                                                          value: '%UPSTREAM_HEADER_BYTES_SENT%,%UPSTREAM_WIRE_BYTES_RECEIVED%,%CEL(upstream.locality.region)%,west,%UPSTREAM_HOST%,%UPSTREAM_METADATA(federator:at)%'
                                                         append_action: OVERWRITE_IF_EXISTS_OR_ADD
                                             - name: script
                                               typed_config:
@@ -2938,7 +2940,7 @@ listeners:
                                                     -- Runs before an attempt to send an idempotent request; see repeatonce.go.
                                                     function envoy_on_request(handle)
                                                       local values = handle:headers():get("x-federator-attempt")
-                                                      local bytes, received, region, home, endpoint = string.match(values, "^(%d+),(%d+),(.-),(.-),(.*)$")
+                                                      local bytes, received, region, home, address, endpoint = string.match(values, "^(%d+),(%d+),(.-),(.-),(.-),(.*)$")
                                                       handle:headers():remove("x-federator-attempt")
                                                       if region == "" or region == "-" then region = home end
                                                       local metadata = handle:streamInfo():dynamicMetadata()
@@ -2949,8 +2951,10 @@ listeners:
                                                       elseif region == first and bytes == (sent.bytes or bytes) then
                                                         metadata:set("federator.sent", "bytes", bytes)
                                                         metadata:set("federator.sent", "endpoint", endpoint)
+                                                        metadata:set("federator.sent", "address", address)
                                                       else
                                                         metadata:set("federator.answer", "at", sent.endpoint or first .. "/")
+                                                        metadata:set("federator.answer", "address", sent.address or "unknown")
                                                         -- Envoy has forgotten why the attempts failed; see ir.GotNothing. The reset of an HTTP/2 stream has 13 bytes.
                                                         local answer = received == "0" and "nothing" or received % 13 == 0 and "reset" or "invalid"
                                                         local version = handle:streamInfo():protocol() == "HTTP/2" and "HTTP/2" or "HTTP/1.1"
@@ -3026,7 +3030,7 @@ listeners:
                         status: '%RESPONSE_CODE%'
                         time: '%START_TIME%'
                         trace_id: '%TRACE_ID%'
-                        upstream: '%UPSTREAM_HOST%'
+                        upstream: '%COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:address"},{"command":"UPSTREAM_HOST","param":""}]})%'
                 - name: telemetry
                   filter:
                     and_filter:
@@ -3069,7 +3073,7 @@ listeners:
                         status: '%RESPONSE_CODE%'
                         time: '%START_TIME%'
                         trace_id: '%TRACE_ID%'
-                        upstream: '%UPSTREAM_HOST%'
+                        upstream: '%COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:address"},{"command":"UPSTREAM_HOST","param":""}]})%'
                 - name: egress
                   filter:
                     extension_filter:
@@ -3459,10 +3463,10 @@ listeners:
                       string_value: |-
                         %METADATA(VIRTUAL_HOST:federator:target)%
                         %UPSTREAM_CLUSTER_RAW%
-                        %UPSTREAM_METADATA(federator:at)%
+                        %COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:at"},{"command":"UPSTREAM_METADATA","param":"federator:at"}]})%
                         %UPSTREAM_TLS_VERSION%
 
-                        %UPSTREAM_HOST%
+                        %COALESCE({"operators":[{"command":"DYNAMIC_METADATA","param":"federator.answer:address"},{"command":"UPSTREAM_HOST","param":""}]})%
                         %START_TIME%
                         %COMMON_DURATION(DS_RX_BEG:DS_TX_END:us)%
                         %DURATION%
