@@ -63,11 +63,12 @@ func TestDrillJudgesTheCallsThatItMoves(t *testing.T) {
 			if kind == "envoy-429" {
 				standby.setBehavior(func(echo) behavior { return behavior{status: http.StatusTooManyRequests} })
 			}
-			s.export("west", "shop", s.server("west"))
-			s.export("east", "shop", standby)
 			if kind == "grpc-refused" {
-				standby.stop()
+				standby.stop() // the default health check ignores an endpoint that has never listened
 			}
+			active := s.server("west")
+			s.export("west", "shop", active)
+			s.export("east", "shop", standby)
 			c := s.grpcClient("west", "front", "shop")
 			if strings.HasPrefix(kind, "envoy") {
 				c = s.envoy("west", "front").http("shop")
@@ -75,6 +76,8 @@ func TestDrillJudgesTheCallsThatItMoves(t *testing.T) {
 			c.reaches(request{}, "west")
 			c.load(request{}, 20*time.Millisecond)
 			s.awaitOutput("south", `(?m) west +west +([3-9]|[1-9][0-9]+)\.`, "top", "$NS/shop")
+			reported := len(active.requests()) // the baseline of a drill has only whole seconds
+			await.True(s, patience, "more than a second of calls", func() bool { return len(active.requests()) > reported+60 })
 
 			id := s.namespace + "-calls"
 			start := []string{"drill", "start", "--id", id, "--evacuate", "west", "--service", "$NS/shop", "--ramp", "0s", "--return", "0s", "--objective", "0s"}

@@ -154,7 +154,9 @@ func aMirrorsErrorsAreNotTheServices(c *policyCase) {
 }
 
 func aDeadStableEndpointDoesNotFeedTheCanary(c *policyCase) {
-	c.serve("west", "stable", "dead")[1].stop()
+	dead := c.server("dead")
+	dead.stop() // the default health check ignores an endpoint that has never listened
+	c.export("west", c.service, c.server("stable"), dead)
 	c.export("west", "small", c.server("canary"))
 	c.apply("west", routeYAML("HTTPRoute", c.service, "- backendRefs: [{name: "+c.service+", port: 8080, weight: 9}, {name: small, port: 8080}]"))
 	for _, client := range c.both() {

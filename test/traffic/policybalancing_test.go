@@ -43,13 +43,15 @@ func TestLoadBalancingPolicies(t *testing.T) {
 func algorithmKeepsLocalities(c *policyCase, settings string) {
 	c.policy("loadBalancer: {" + settings + "}")
 	c.apply("west", requests.PolicyDocument("$NS/"+c.service, "{ramp: 0s, weights: [{place: west, weight: 3}, {place: east, weight: 1}]}"))
-	active := append(c.serve("west", "west"), c.serve("east", "east", "east", "east")...)
+	active := []*echoServer{c.server("west"), c.server("east"), c.server("east"), c.server("east")}
+	c.apply("west", serviceYAML(c.service, rareCheck, active[0]))
+	c.apply("east", serviceYAML(c.service, rareCheck, active[1:]...))
 	c.serve("south", "south")
 	clients := c.both()
 	for _, client := range clients {
 		client.awaitShares(request{}, map[string]float64{"west": 0.75, "east": 0.25})
 	}
-	for _, server := range active { // they have no health check, so the clients fail over by themselves
+	for _, server := range active { // the clients fail over by themselves
 		server.stop()
 	}
 	for _, client := range clients {

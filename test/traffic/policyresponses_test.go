@@ -157,12 +157,12 @@ func TestRateLimitHeaders(t *testing.T) {
 	s := newScenario(t)
 	const limits = `rateLimits: [{requests: 5, unit: Hour, header: {name: x-key}, responseHeaders: true, %[1]s},
 		{requests: 9, unit: Hour, header: {name: x-other}, %[1]s}]`
-	s.apply("west", trafficPolicyYAML("local", "kind: Service, name: local", fmt.Sprintf(limits, ""))+
-		trafficPolicyYAML("shop", "kind: Service, name: shop", fmt.Sprintf(limits, "scope: Region")))
 	s.export("west", "local", s.server("a"))
 	server, _ := s.sidecar("west", "shop", "a")
 	s.export("west", "shop", server)
 	s.run("west", "mtls", "require", "$NS/shop", "--force")
+	s.apply("west", trafficPolicyYAML("local", "kind: Service, name: local", fmt.Sprintf(limits, ""))+
+		trafficPolicyYAML("shop", "kind: Service, name: shop", fmt.Sprintf(limits, "scope: Region")))
 	proxy := s.envoy("west", "client")
 	for _, c := range []*client{proxy.http("local"), proxy.http("shop")} {
 		c.await(request{}, "an answer", served)

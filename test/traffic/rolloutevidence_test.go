@@ -20,8 +20,7 @@ import (
 func (s *rolloutScenario) startBlueGreen() *echoServer {
 	s.Helper()
 	v2 := s.server("v2")
-	const slowCheck = "check: {tcp: {}, interval: 5m}" // so that only the calls show a failure
-	s.apply("west", serviceYAML("shop", "", s.server("v1"))+serviceYAML("shop-v2", slowCheck, v2))
+	s.apply("west", serviceYAML("shop", "", s.server("v1"))+serviceYAML("shop-v2", rareCheck, v2))
 	s.all = []*client{s.grpcClient("west", "client", "shop")}
 	s.reach("v1")
 	s.loads = append(s.loads, s.all[0].load(request{}, 10*time.Millisecond))

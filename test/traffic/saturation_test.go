@@ -109,9 +109,10 @@ func theFullestClientCounts(c *policyCase) {
 
 func retriesAndEjectionsAreKnownWithSignals(c *policyCase) {
 	c.policy("retry: {codes: [503], backoff: 1ms}")
-	servers := c.serve("west", "unavailable", "good", "dead")
+	servers := []*echoServer{c.server("unavailable"), c.server("good"), c.server("dead")}
 	servers[0].setBehavior(always(unavailableAnswer))
-	servers[2].stop()
+	servers[2].stop() // the default health check ignores an endpoint that has never listened
+	c.export("west", c.service, servers...)
 	c.http().load(request{}, 50*time.Millisecond)
 	c.envoyWithoutSignals().http(c.service).load(request{}, 50*time.Millisecond)
 	c.awaitSaturation("west", `$NS/client +west .* 0\.0 +[1-9][0-9.]* +1`)

@@ -116,6 +116,9 @@ func (s *scenario) exportWithCheck(region, name string, servers ...*echoServer) 
 	s.apply(region, serviceYAML(name, healthCheck, servers...))
 }
 
+// rareCheck replaces the default health check, so that only the calls show a failure that follows its first result.
+const rareCheck = "check: {tcp: {}, interval: 5m}"
+
 const healthCheck = "check: {http: {path: " + healthPath + "}, interval: 200ms, timeout: 2s, healthyThreshold: 1, unhealthyThreshold: 1}"
 
 // serviceYAML returns a StaticService that can be joined with other documents. more is another

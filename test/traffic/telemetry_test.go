@@ -107,7 +107,7 @@ func descendants(c *collector, root span) []span {
 	return append([]span{root}, descendants(c, children[0])...)
 }
 
-// No replica notices the failure, because there is no health check. Envoy retries in the other region.
+// Before a replica notices the failure, Envoy retries in the other region.
 func TestTheAccessLogNamesTheRegionThatAnswered(t *testing.T) {
 	s := newScenario(t)
 	near, far := s.server("near"), s.server("far")
