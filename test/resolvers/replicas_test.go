@@ -5,11 +5,13 @@ package resolvers
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/fleet"
+	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/suite"
 )
 
@@ -45,9 +47,11 @@ func TestRefusalsEndWhileARegionStaysDown(t *testing.T) {
 	t.Parallel()
 	w := world.New(t, "west", "east", "north")
 	w.Federate(world.Region{Name: "west"}, world.Region{Name: "east"})
-	w.Await("east to publish its round-trip times", func() error {
-		if out := w.Replica("west").CLI("get", "distances").Out; !strings.Contains(out, "east") {
-			return errors.New(out)
+	w.Apply(requests.Document("StaticService", "shop/web", "{ports: [{name: http, port: 8080}], endpoints: [{address: 10.1.0.99}]}"))
+	w.Await("a published round-trip time, which shows that east has run", func() error {
+		r := w.Replica("west").CLI("resolve", "shop/web", "--from", "east")
+		if !regexp.MustCompile(`west +100% +[\d.]+[µm]s`).MatchString(r.Out) {
+			return errors.New(r.Out + r.Err)
 		}
 		return nil
 	})
