@@ -14,12 +14,12 @@ const NEARLY_FULL = 90;
 
 // The tone, the label and the rank of each verdict.
 const verdicts = {
-  broken: ['bad', 'Failed: broken', 0], overloaded: ['bad', 'Failed: overloaded', 1], unknown: ['unknown', 'Unproven', 1], ok: ['good', 'Passed', 2],
+  broken: ['bad', 'Failed: broken', 0], overloaded: ['bad', 'Failed: overloaded', 1], unknown: ['unknown', 'Unproven', 2], ok: ['good', 'Passed', 3],
 };
 const isHarmful = loss => loss.verdict !== 'ok' && loss.verdict !== 'unknown';
-const unused = ['idle', 'Serves nothing', 3];
-const down = ['unknown', 'Already down', 1];
-const noQuorum = ['warn', 'Loses the quorum', 1];
+const unused = ['idle', 'Serves nothing', 4];
+const down = ['unknown', 'Already down', 2];
+const noQuorum = ['warn', 'Loses the quorum', 2];
 
 function verdictOf(loss) {
   if (loss.alreadyDown) return down;
