@@ -29,6 +29,9 @@ server:
     # Ask a replica again soon after it has failed.
     infra-host-ttl: 5
     infra-keep-probing: yes
+    # Leave out subnetcache: it keeps equal queries apart, so an outage would crowd out other names.
+    # If you set module-config yourself, delete this line.
+    module-config: "validator iterator"
 forward-zone:
     name: "%s"
 `, in.Zone)
