@@ -24,7 +24,7 @@ type Ending struct {
 	Flags string
 	// Reason is a word of [ir.Reasons]. A response that began well has none.
 	Reason string
-	// Mark is the value of [ir.CauseHeader], or what [ir.GotNothing] describes.
+	// Mark is the value of [ir.CauseHeader], or the mark of a request that Envoy has stopped repeating; see [ir.GotNothing].
 	Mark string
 	// Connected is true if the request was sent to an endpoint.
 	Connected bool

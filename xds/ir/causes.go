@@ -22,9 +22,10 @@ var MarkedCauses = []signals.Cause{
 	signals.Denied, signals.RateLimited, signals.LimitUnavailable, signals.ProgramDown, signals.Reset, signals.ProtocolError,
 }
 
-// The caller's own Envoy marks a request that it will not send again with what the server has sent, a hyphen, and the version of HTTP.
+// When the caller's Envoy stops repeating a request, it sets a mark such as "reset-HTTP/2". The first part is one of these words,
+// and says what came back from the server. The second is the caller's version of HTTP.
 const (
-	// GotNothing means that the connection ended. In HTTP/2 it also stands for bytes that are no frames, since no stream counts those.
+	// GotNothing means that the connection ended. In HTTP/2, Envoy cannot tell that from an answer in another protocol.
 	GotNothing = "nothing"
 	GotReset   = "reset"
 	GotInvalid = "invalid"
