@@ -155,7 +155,7 @@ gateway:
     digest: ""
     pullPolicy: IfNotPresent
     repository: envoyproxy/envoy
-    tag: distroless-v1.40.0
+    tag: distroless-v1.40.2
   podAnnotations: {}
   replicas: 2
   resources:

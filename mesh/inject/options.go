@@ -14,7 +14,7 @@ import (
 
 const (
 	// DefaultEnvoyImage is the Envoy release that federator is tested with.
-	DefaultEnvoyImage = "envoyproxy/envoy:distroless-v1.40.0"
+	DefaultEnvoyImage = "envoyproxy/envoy:distroless-v1.40.2"
 	// DefaultCertificateLifetime leaves at least 12 hours for an outage, because renewal begins at half of it.
 	DefaultCertificateLifetime = identity.MaxWorkloadTTL
 

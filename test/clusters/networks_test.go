@@ -27,7 +27,7 @@ const (
 	gateways  = "federator-gateway"
 	curlImage = "federator.test/curl:1"
 	// officialEnvoy is the name under which the nodes get the local Envoy, so that no command needs --gateway-image.
-	officialEnvoy = "docker.io/envoyproxy/envoy:distroless-v1.40.0"
+	officialEnvoy = "docker.io/envoyproxy/envoy:distroless-v1.40.2"
 )
 
 // twoNetworks are two clusters with the same pod CIDR and no route between their pods. The services

@@ -25,7 +25,7 @@ import (
 )
 
 // envoyImage is the name that "federator install" and "federator mesh" use by default.
-const envoyImage = "docker.io/envoyproxy/envoy:distroless-v1.40.0"
+const envoyImage = "docker.io/envoyproxy/envoy:distroless-v1.40.2"
 
 func main() { os.Exit(run()) }
 

@@ -42,7 +42,7 @@ spec:
         - "5"
         - --concurrency
         - "2"
-        image: {{ dig "envoyImage" "" (default dict $.Values.egressGateway) | default "envoyproxy/envoy:distroless-v1.40.0" | quote }}
+        image: {{ dig "envoyImage" "" (default dict $.Values.egressGateway) | default "envoyproxy/envoy:distroless-v1.40.2" | quote }}
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:

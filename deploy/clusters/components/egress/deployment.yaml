@@ -112,7 +112,7 @@ spec:
               readOnly: true
       containers:
         - name: envoy
-          image: envoyproxy/envoy:distroless-v1.40.0
+          image: envoyproxy/envoy:distroless-v1.40.2
           imagePullPolicy: IfNotPresent
           # By default Envoy starts one worker for each core of the node.
           args: [-c, /run/gateway/envoy.json, --disable-hot-restart, --drain-time-s, "5", --concurrency, "2"]
