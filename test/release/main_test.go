@@ -1,22 +1,24 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
+
+	"github.com/federator/federator/test/support/must"
 )
 
-// call is one run of the check on the steps a, b and c.
+// call is one run of the check on the steps a, b and c. Each has a suite of its name, and b is also about the folder dns.
 type call struct {
-	only, skip  string
+	commit      string // a file that a commit changes before the call
+	edit        string // a file that is changed before the call, and not committed
+	only        string
 	fails       string // the step that fails
 	lacks       string // the step whose test skips for lack of something
 	interruptAt string
@@ -25,82 +27,57 @@ type call struct {
 	wantOut     string // a part of the output
 }
 
-func TestTheCheckResumesRepeatsAndSkips(t *testing.T) {
+func TestCheckResumesAndRepeatsWhatAChangeTouches(t *testing.T) {
+	all := call{wantRan: "a b c"}
+	failure := call{fails: "b", wantRan: "a b c", wantErr: true}
+	interruption := call{interruptAt: "b", wantRan: "a b", wantErr: true}
 	for _, test := range []struct {
-		name  string
-		calls []call
-		row   string // a pattern for the row of step b, at the end
+		name         string
+		calls        []call
+		want         outcome // of step b, at the end
+		wantFailures int
 	}{
-		{"a pass stands", []call{{wantRan: "a b c"}, {}}, "passed, `abc`, .*s, 0"},
-		{"a failure stops nothing", []call{{fails: "b", wantRan: "a b c", wantErr: true}}, "failed, `abc`, .*s, 1"},
-		{"a lack is a failure", []call{{lacks: "b", wantRan: "a b c", wantErr: true}}, "failed, `abc`, .*s, 1"},
-		{"a pass hides no failure", []call{{fails: "b", wantRan: "a b c", wantErr: true}, {wantRan: "b"}}, "passed, `abc`, .*s, 1"},
-		{"a skip hides no failure", []call{{fails: "b", wantRan: "a b c", wantErr: true}, {skip: "b", wantOut: "2 of 3 steps have passed\nfailed: b\n"}}, "failed"},
-		{"an interruption has no result", []call{{interruptAt: "b", wantRan: "a b", wantErr: true}}, "not run"},
-		{"it resumes", []call{{interruptAt: "b", wantRan: "a b", wantErr: true}, {wantRan: "b c"}}, "passed"},
-		{"only repeats", []call{{wantRan: "a b c"}, {only: "c,b", fails: "b", wantRan: "b c", wantErr: true}}, "failed"},
-		{"a skip is recorded", []call{{skip: "b", wantRan: "a c"}}, "skipped by name"},
-		{"a skip holds for one call", []call{{skip: "b", wantRan: "a c"}, {wantRan: "b"}}, "passed"},
-		{"the end of a failed log is shown", []call{{lacks: "b", wantRan: "a b c", wantErr: true, wantOut: "--- SKIP: TestB"}}, "failed"},
-		{"only and skip exclude each other", []call{{only: "b", skip: "b", wantErr: true}, {only: "a", wantRan: "a", wantOut: "not run: b, c\n"}}, "not run"},
-		{"names must exist", []call{{skip: "d", wantErr: true}, {only: "a", wantRan: "a"}}, "not run"},
+		{"a pass stands", []call{all, {}}, passed, 0},
+		{"a failure stops nothing", []call{failure}, failed, 1},
+		{"a lack is a failure", []call{{lacks: "b", wantRan: "a b c", wantErr: true, wantOut: "--- SKIP: TestB"}}, failed, 1},
+		{"a pass hides no failure", []call{failure, {wantRan: "b"}}, passed, 1},
+		{"an interruption has no result", []call{interruption}, notRun, 0},
+		{"it resumes", []call{interruption, {wantRan: "b c"}}, passed, 0},
+		{"a fix of a subject", []call{all, {commit: "dns/server.go", wantRan: "b"}, {}}, passed, 0},
+		{"a fix of a suite", []call{all, {commit: "test/c/c_test.go", wantRan: "c"}}, passed, 0},
+		{"a fix of something else", []call{all, {commit: "docs/README.md"}}, passed, 0},
+		{"another version", []call{all, {commit: "internal/version/version.go", wantRan: "a b c"}}, passed, 0},
+		{"a pass with uncommitted changes does not stand", []call{all, {edit: "dns/new.go", wantRan: "b"}, {wantRan: "b"}}, passed, 0},
+		{"a table that a step writes", []call{{edit: "test/lab/README.md", wantRan: "a b c"}, {}}, passed, 0},
+		{"only repeats", []call{all, {only: "c,b", fails: "b", wantRan: "b c", wantErr: true}}, failed, 1},
+		{"only names the rest", []call{{only: "a", wantRan: "a", wantOut: "still to run: b, c\n"}}, notRun, 0},
+		{"names must exist", []call{{only: "a,d", wantErr: true}}, notRun, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			clone := checkout(t.TempDir())
+			must.Get(clone.git("init"))
+			commitAll(t, clone)
 			page := filepath.Join(t.TempDir(), "page.md")
-			if err := os.WriteFile(page, []byte("# Title\n\n"+tableHeader+"| `old` | not run | | | |\n"), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, os.WriteFile(page, []byte("# Title\n\n"+tableHeader), 0o644))
 			for _, c := range test.calls {
-				c.play(t, t.TempDir(), page) // only the page is kept, as in another clone
+				c.play(t, clone, page)
 			}
-			text := read(t, page)
-			if !regexp.MustCompile("`b`, " + test.row).MatchString(strings.ReplaceAll(text, " | ", ", ")) {
-				t.Errorf("expected the row %s, found:\n%s", test.row, text)
+			rec := must.Get(loadRecord(page))
+			if got := rec.of("b"); got.outcome != test.want || got.failures != test.wantFailures {
+				t.Errorf("got %+v, want %s with %d failures", got, test.want, test.wantFailures)
 			}
-			if !strings.HasPrefix(text, "# Title\n\n"+tableHeader+"| `a` |") {
-				t.Errorf("expected the title and only the new table, found:\n%s", text)
+			if rec.introduction != "# Title\n\n" {
+				t.Errorf("the page begins with %q", rec.introduction)
 			}
 		})
 	}
 }
 
-func TestAStepThatWaitsOrComputesRunsBesideTheOthersAndOneThatMeasuresAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		page := filepath.Join(t.TempDir(), "page.md")
-		if err := os.WriteFile(page, []byte(tableHeader), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		steps := []step{
-			{name: "a"}, {name: "b", waits: true}, {name: "c"}, {name: "d", waits: true}, {name: "e", waits: true}, {name: "f", measures: true},
-			{name: "g", computes: true}, {name: "h", computes: true},
-		}
-		began := time.Now()
-		err := check{
-			steps:  steps,
-			dir:    t.TempDir(),
-			page:   page,
-			out:    io.Discard,
-			commit: func() (string, error) { return "abc", nil },
-			execute: func(context.Context, step, io.Writer) error {
-				time.Sleep(time.Minute)
-				return nil
-			},
-		}.run(t.Context(), nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if took := time.Since(began); took != 4*time.Minute {
-			t.Errorf("queues of up to three steps of a minute, and one more, took %s", took)
-		}
-		rec, err := loadRecord(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		want := "8 of 8 steps have passed\nthe recorded steps take 4m0s: the longest queue, and the measurements\n"
-		if got := rec.summary(steps); got != want {
-			t.Errorf("got the summary %q, want %q", got, want)
-		}
-	})
+func commitAll(t *testing.T, clone checkout) {
+	t.Helper()
+	must.Get(clone.git("add", "."))
+	must.Get(clone.git("-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false",
+		"commit", "--allow-empty", "-m", "change"))
 }
 
 func TestADamagedRecordIsRefused(t *testing.T) {
@@ -121,21 +98,29 @@ func TestADamagedRecordIsRefused(t *testing.T) {
 	}
 }
 
-func (c call) play(t *testing.T, dir, page string) {
+func (c call) play(t *testing.T, clone checkout, page string) {
 	t.Helper()
+	if file := cmp.Or(c.commit, c.edit); file != "" {
+		path := filepath.Join(string(clone), file)
+		must.OK(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		must.OK(t, os.WriteFile(path, []byte("changed"), 0o644))
+	}
+	if c.commit != "" {
+		commitAll(t, clone)
+	}
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	var ran []string
 	var out strings.Builder
 	err := check{
-		steps:  []step{{name: "a"}, {name: "b"}, {name: "c"}},
-		dir:    dir,
-		page:   page,
-		out:    &out,
-		commit: func() (string, error) { return "abc", nil },
-		execute: func(_ context.Context, s step, log io.Writer) (err error) {
-			ran = append(ran, s.name)
-			switch s.name {
+		steps:    []step{{"a", "", []run{{suites: "a"}}}, {"b", "dns", []run{{suites: "b"}}}, {"c", "", []run{{suites: "c"}}}},
+		dir:      t.TempDir(),
+		page:     page,
+		out:      &out,
+		checkout: clone,
+		execute: func(_ context.Context, r run, log io.Writer) (err error) {
+			ran = append(ran, r.suites)
+			switch r.suites {
 			case c.fails:
 				err = errors.New("exit status 2")
 			case c.lacks:
@@ -145,7 +130,7 @@ func (c call) play(t *testing.T, dir, page string) {
 			}
 			return err
 		},
-	}.run(ctx, names(c.only), names(c.skip))
+	}.run(ctx, names(c.only))
 	if !slices.Equal(ran, names(c.wantRan)) || (err != nil) != c.wantErr {
 		t.Errorf("%+v: ran %v, with the error %v", c, ran, err)
 	}

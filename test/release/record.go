@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,10 +12,9 @@ import (
 type outcome string
 
 const (
-	notRun  outcome = "not run"
-	passed  outcome = "passed"
-	failed  outcome = "failed"
-	skipped outcome = "skipped by name"
+	notRun outcome = "not run"
+	passed outcome = "passed"
+	failed outcome = "failed"
 )
 
 // result is that of a step's last attempt.
@@ -67,7 +65,7 @@ func parseRow(row string) (name string, r result, err error) {
 	}
 	r = result{outcome: outcome(cells[2]), commit: cells[3]}
 	switch r.outcome {
-	case notRun, skipped:
+	case notRun:
 	case passed, failed:
 		r.duration, err = time.ParseDuration(cells[4])
 		if err == nil {
@@ -100,41 +98,13 @@ func (r record) table(steps []step) string {
 	table.WriteString(tableHeader)
 	for _, s := range steps {
 		last := r.of(s.name)
-		if last.outcome == notRun || last.outcome == skipped {
+		if last.outcome == notRun {
 			fmt.Fprintf(&table, "| `%s` | %s | | | |\n", s.name, last.outcome)
 			continue
 		}
 		fmt.Fprintf(&table, "| `%s` | %s | `%s` | %s | %d |\n", s.name, last.outcome, last.commit, last.duration, last.failures)
 	}
 	return table.String()
-}
-
-// summary counts the steps of each outcome, and names those that have not passed.
-func (r record) summary(steps []step) string {
-	byOutcome := map[outcome][]string{}
-	for _, s := range steps {
-		o := r.of(s.name).outcome
-		byOutcome[o] = append(byOutcome[o], s.name)
-	}
-	text := fmt.Sprintf("%d of %d steps have passed\n", len(byOutcome[passed]), len(steps))
-	for _, o := range []outcome{failed, notRun, skipped} {
-		if len(byOutcome[o]) > 0 {
-			text += fmt.Sprintf("%s: %s\n", o, strings.Join(byOutcome[o], ", "))
-		}
-	}
-	return text + fmt.Sprintf("the recorded steps take %s: the longest queue, and the measurements\n", r.totalDuration(steps))
-}
-
-// totalDuration returns how long the steps take if their queues run at the same time.
-func (r record) totalDuration(steps []step) (total time.Duration) {
-	for _, phase := range phases(steps) {
-		var durations []time.Duration
-		for _, queue := range queues(phase) {
-			durations = append(durations, r.duration(queue))
-		}
-		total += slices.Max(durations)
-	}
-	return total
 }
 
 // duration returns how long the steps took together.

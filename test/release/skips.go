@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,16 +34,8 @@ var (
 	logEntry   = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
 )
 
-func checkLog(path string, s step) error {
-	output, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	return checkOutput(string(output), s)
-}
-
 // checkOutput reads the output of go test -v, and returns an error for all that was not tested although it should have been.
-func checkOutput(output string, s step) error {
+func checkOutput(output string, r run) error {
 	var problems []error
 	var current string
 	var anyPassed bool
@@ -60,7 +51,7 @@ func checkOutput(output string, s step) error {
 		} else if match := testResult.FindStringSubmatch(line); match != nil {
 			outcome, test := match[1], match[2]
 			anyPassed = anyPassed || outcome == "PASS"
-			if outcome == "SKIP" && !isIntended(test, lastEntry[test], s) {
+			if outcome == "SKIP" && !isIntended(test, lastEntry[test], r) {
 				problems = append(problems, fmt.Errorf("%s was skipped: %s", test, lastEntry[test]))
 			}
 			delete(lastEntry, test) // another package can have a test of this name
@@ -72,10 +63,8 @@ func checkOutput(output string, s step) error {
 	return errors.Join(problems...)
 }
 
-func isIntended(test, reason string, s step) bool {
-	ofAnotherSuite := slices.ContainsFunc(suite.All(), func(name suite.Name) bool {
-		return reason == name.Hint() && !s.selects(name)
-	})
+func isIntended(test, reason string, r run) bool {
+	inAnotherRun := reason == suite.Full.Hint() && !slices.Contains(r.commandLine(), "FULL=1")
 	rejectedSeed := strings.HasPrefix(test, "Fuzz") && reason == ""
-	return ofAnotherSuite || rejectedSeed || intendedSkips.MatchString(reason)
+	return inAnotherRun || rejectedSeed || intendedSkips.MatchString(reason)
 }

@@ -28,18 +28,17 @@ func TestOnlyIntendedSkipsPass(t *testing.T) {
 	for _, test := range []struct{ name, output, want string }{
 		{"a pass", onePass, ""},
 		{"a target without tests", "fuzz: elapsed: 10s\nPASS\n", ""},
-		{"another suite", onePass + skipOf("TestB", suite.Long.Hint()), ""},
 		{"a rejected seed", onePass + skipOf("FuzzB/seed#0", ""), ""},
 		{"the step's own suite", onePass + skipOf("TestB", suite.Full.Hint()), "TestB was skipped: " + suite.Full.Hint()},
 		{"a lack", onePass + skipOf("TestB", "requires root"), "TestB was skipped: requires root"},
-		{"no reason", skipOf("TestB", suite.Long.Hint()) + onePass + "=== RUN   TestB\n--- SKIP: TestB (0.00s)\n", "TestB was skipped:"},
+		{"no reason", skipOf("TestB", "runs only as a child process") + onePass + "=== RUN   TestB\n--- SKIP: TestB (0.00s)\n", "TestB was skipped:"},
 		{"parallel subtests", interleaved, "TestB/one was skipped: no IPv6 here"},
 		{"a part left out", onePass + "NOT TESTED: no Envoy\n", "NOT TESTED: no Envoy"},
-		{"only skips", skipOf("TestB", suite.Long.Hint()), "no test ran"},
+		{"only skips", skipOf("TestB", "runs only as a child process"), "no test ran"},
 		{"a pattern without a match", "testing: warning: no tests to run\nPASS\n", "no test ran"},
 	} {
 		found := ""
-		if err := checkOutput(test.output, step{suites: "mesh"}); err != nil {
+		if err := checkOutput(test.output, run{suites: "mesh"}); err != nil {
 			found = strings.TrimSpace(err.Error())
 		}
 		if found != test.want {

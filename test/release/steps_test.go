@@ -1,7 +1,7 @@
 package main
 
 import (
-	"os/exec"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -9,103 +9,75 @@ import (
 	"testing"
 )
 
-// ofOtherTargets matches the tests that make fixture, lab, soak, bench-consul and bench-report select, and TestMain.
-var ofOtherTargets = regexp.MustCompile(`^Test(FederatorKeepsItsPromises|Soak$|ComparisonWithConsul$|Performance|GenerateFixture$|Main$)`)
+const root = "../../"
+
+// ofOtherTargets matches TestMain, and what make fixture, lab and the targets that measure select.
+var ofOtherTargets = regexp.MustCompile(`^Test(Main$|GenerateFixture$|FederatorKeepsItsPromises|Soak$|ComparisonWithConsul$|Performance)`)
+
+// overloadSuite is run by make overload, because all its tests measure.
+const overloadSuite = "test/overload"
 
 var testFunction = regexp.MustCompile(`(?m)^func (Test\w*)\(`)
 
-// hasSuite reports whether a list in the form of make's SUITE names a folder.
-func hasSuite(list, folder string) bool {
-	return slices.ContainsFunc(strings.Fields(list), func(name string) bool { return name == "./"+folder || "test/"+name == folder })
-}
-
-// runs reports whether the step runs all cases of a top-level test.
-func (s step) runs(folder, test string) bool {
-	skipped := s.skip != "" && regexp.MustCompile(s.skip).MatchString(test)
-	return !s.race && hasSuite(s.suites, folder) && regexp.MustCompile(s.run).MatchString(test) && !skipped
-}
-
-// "go test ./..." leaves out the files with the tag e2e, and the cases of the suite full.
-func TestEveryTestThatIsLeftOutRunsInCIOrInAStep(t *testing.T) {
-	grep := exec.Command("git", "grep", "--untracked", "-lE", `^//go:build e2e|suite\.Full\.`, "--", "*_test.go", ":!test/release")
-	grep.Dir = "../.."
-	files, err := grep.Output()
-	if err != nil {
-		t.Skipf("git grep: %v; this test requires a clone", err)
-	}
-	var suitesOfCI string
-	for _, match := range regexp.MustCompile(`(?m)^\s*(?:\w+=(?:"[^"]*"|\S+) )?suites (.*)$`).FindAllStringSubmatch(read(t, "../../.ci/run"), -1) {
-		suitesOfCI += " " + match[1]
-	}
-	hasFullCases := map[string]bool{}
-	for file := range strings.FieldsSeq(string(files)) {
-		if strings.Contains(read(t, "../../"+file), "suite.Full.") {
-			hasFullCases[path.Dir(file)] = true
-		}
-	}
-	for file := range strings.FieldsSeq(string(files)) {
-		folder := path.Dir(file)
-		for _, match := range testFunction.FindAllStringSubmatch(read(t, "../../"+file), -1) {
-			test := match[1]
-			inCI := hasSuite(suitesOfCI, folder) && !hasFullCases[folder]
-			inAStep := slices.ContainsFunc(steps(), func(s step) bool { return s.runs(folder, test) })
-			if !inCI && !inAStep && !ofOtherTargets.MatchString(test) {
-				t.Errorf("neither .ci/run nor a step runs all of %s in %s: add its folder to a step in test/release/steps.go", test, file)
-			}
-		}
-	}
-}
-
-func TestComparedMeasurementsExist(t *testing.T) {
-	grep := exec.Command("git", "grep", "--untracked", "-hoE", `^func TestPerformance[A-Za-z0-9_]+`, "--", "*_test.go")
-	grep.Dir = "../.."
-	functions, err := grep.Output()
-	if err != nil {
-		t.Skipf("git grep: %v; this test requires a clone", err)
-	}
+func allRuns() (runs []run) {
 	for _, s := range steps() {
-		_, only, compares := strings.Cut(s.command, " ONLY=")
-		for name := range strings.SplitSeq(only, "|") {
-			if compares && !strings.Contains(string(functions), "func TestPerformance"+name+"\n") {
-				t.Errorf("step %s compares the measurement %s, which does not exist", s.name, name)
+		runs = append(runs, s.runs...)
+	}
+	return runs
+}
+
+// selects reports whether the run has all cases of a top-level test.
+func (r run) selects(folder, test string) bool {
+	excepted := r.except != "" && regexp.MustCompile(r.except).MatchString(test)
+	return slices.Contains(r.folders(), folder) && regexp.MustCompile(r.only).MatchString(test) && !excepted
+}
+
+// "make test FULL=1" runs all tests, except those in files with the tag e2e.
+func TestStepsRunEveryTest(t *testing.T) {
+	if !slices.Contains(allRuns(), run{target: "test FULL=1"}) {
+		t.Error("no step runs make test FULL=1")
+	}
+	files, err := checkout(root).git("grep", "--untracked", "-lE", `^//go:build.*[ (]e2e`, "--", "*_test.go")
+	if err != nil {
+		t.Skip(err)
+	}
+	for file := range strings.FieldsSeq(files) {
+		folder := path.Dir(file)
+		for _, match := range testFunction.FindAllStringSubmatch(read(t, root+file), -1) {
+			test := match[1]
+			inAStep := slices.ContainsFunc(allRuns(), func(r run) bool { return r.selects(folder, test) })
+			if !inAStep && !ofOtherTargets.MatchString(test) && folder != overloadSuite {
+				t.Errorf("no step runs %s in %s: add its folder to a step in test/release/steps.go", test, file)
 			}
 		}
 	}
 }
 
 func TestStepsNameWhatExists(t *testing.T) {
-	makefile := read(t, "../../Makefile")
 	for _, s := range steps() {
-		for _, program := range s.needs {
-			if debianPackages[program] == "" {
-				t.Errorf("step %s needs %s, which is not in debianPackages", s.name, program)
+		for _, name := range s.paths() {
+			if _, err := os.Stat(root + name); err != nil {
+				t.Errorf("step %s: %v", s.name, err)
 			}
 		}
-		line := s.commandLine()
-		for _, word := range line[1:] {
-			if line[0] == "make" && !strings.Contains(word, "=") && !strings.Contains(makefile, "\n"+word+":") {
-				t.Errorf("step %s runs make %s, which the Makefile lacks", s.name, word)
-			}
+	}
+	makefile := read(t, root+"Makefile")
+	for _, r := range allRuns() {
+		if target := r.commandLine()[1]; !strings.Contains(makefile, "\n"+target+":") {
+			t.Errorf("a step runs make %s, which the Makefile lacks", target)
 		}
 	}
 }
 
-func TestThePageHasARowForEveryStep(t *testing.T) {
+func TestRecordHasARowForEveryStep(t *testing.T) {
 	var want, found []string
 	for _, s := range steps() {
 		want = append(want, s.name)
 	}
-	for _, match := range regexp.MustCompile("(?m)^\\| `(.*?)` \\|").FindAllStringSubmatch(read(t, "../../"+pagePath), -1) {
+	for _, match := range regexp.MustCompile("(?m)^\\| `(.*?)` \\|").FindAllStringSubmatch(read(t, root+pagePath), -1) {
 		found = append(found, match[1])
 	}
 	if !slices.Equal(found, want) {
 		t.Errorf("expected the rows %v in %s, found %v; a new step is \"not run\"", want, pagePath, found)
-	}
-}
-
-func TestRegressionsAreMeasuredAgainstTheLatestRelease(t *testing.T) {
-	latest := regexp.MustCompile(`(?m)^## \S+ \(commit (\w+)\)`).FindStringSubmatch(read(t, "../../CHANGELOG.md"))
-	if latest == nil || latest[1] != previousRelease {
-		t.Errorf("expected previousRelease in steps.go to be the commit of %q, found %s", latest, previousRelease)
 	}
 }
