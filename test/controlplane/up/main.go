@@ -32,6 +32,7 @@ func main() { os.Exit(run()) }
 func run() int {
 	kubeconfig := flag.String("kubeconfig", "bin/clusters.kubeconfig", "where the kubeconfig goes; overwritten")
 	envoy := flag.String("envoy", "", "the path of Envoy, from which the image of gateways and sidecars is made")
+	binary := flag.String("binary", "", "the path of the federator to put into the image, built without cgo; by default the checkout is compiled")
 	networks := flag.String("networks", "flat", "flat, or separate: the pods of different clusters then cannot reach each other")
 	flag.Usage = func() {
 		fmt.Fprintf(flag.CommandLine.Output(), "usage: go run ./test/controlplane/up [FLAGS] [CLUSTER...], from the root of the checkout\n")
@@ -53,7 +54,7 @@ func run() int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := up(ctx, options, *envoy, *kubeconfig); err != nil {
+	if err := up(ctx, options, *binary, *envoy, *kubeconfig); err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
 		return 1
 	}
@@ -61,7 +62,15 @@ func run() int {
 }
 
 // up holds the clusters until ctx ends.
-func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig string) (err error) {
+func up(ctx context.Context, options controlplane.Options, binary, envoy, kubeconfig string) (err error) {
+	if binary != "" {
+		if binary, err = filepath.Abs(binary); err != nil {
+			return err
+		}
+		if _, err := os.Stat(binary); err != nil {
+			return fmt.Errorf("the federator for the image: %w", err)
+		}
+	}
 	dir, err := os.MkdirTemp("", "federator-up-")
 	if err != nil {
 		return err
@@ -70,8 +79,9 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 	var (
 		world  *controlplane.World
 		images = []string{filepath.Join(dir, "federator.tar")}
-		work   errgroup.Group
 	)
+	// The first error ends the other work, so that it is shown at once.
+	work, preparing := errgroup.WithContext(ctx)
 	if envoy != "" {
 		images = append(images, filepath.Join(dir, "envoy.tar"))
 		work.Go(func() error {
@@ -82,16 +92,19 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 	var noSample error // the clusters are useful without it
 	work.Go(func() error {
 		defer announce("building the image of the sample application")()
-		noSample = controlplane.WriteSampleImage(ctx, sample)
+		noSample = controlplane.WriteSampleImage(preparing, sample)
+		if noSample != nil && preparing.Err() == nil {
+			fmt.Fprintln(os.Stderr, "warning: the clusters will lack the image of the sample application in docs/mesh/sidecars.md:", noSample)
+		}
 		return nil
 	})
 	work.Go(func() error {
 		defer announce("building the federator image")()
-		return controlplane.BuildFederator(ctx, ".", "", images[0])
+		return controlplane.BuildFederator(preparing, ".", binary, images[0])
 	})
 	work.Go(func() (err error) {
 		defer announce("starting the clusters")()
-		world, err = controlplane.Start(ctx, options)
+		world, err = controlplane.Start(preparing, options)
 		return err
 	})
 	err = work.Wait()
@@ -116,9 +129,6 @@ func up(ctx context.Context, options controlplane.Options, envoy, kubeconfig str
 	fmt.Printf("%d clusters are up, with contexts of their names, until Ctrl-C:\n  export KUBECONFIG=%s\n", len(world.Clusters), kubeconfig)
 	if p := world.Program("kubectl"); p != "" {
 		fmt.Printf("  alias kubectl=%s\n", p)
-	}
-	if noSample != nil {
-		fmt.Printf("they lack the image of the sample application in docs/mesh/sidecars.md, which is made with Debian's apt: %v\n", noSample)
 	}
 	if envoy == "" {
 		fmt.Println("they have no image of Envoy, so gateways and sidecars will not start; see why make tools fails")
