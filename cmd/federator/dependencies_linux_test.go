@@ -246,14 +246,6 @@ var (
 	agentProgram = flag.String("agent", "", "the absolute `path` of another build to test with faults, such as a release")
 )
 
-// quickRows are the rows that always run. The suite "full" runs all rows, and also waits for a certificate renewal in each.
-var quickRows = []string{
-	"stderr_blocked_at_start", "stderr_blocked_while_running", "data_directory_blocked_while_running", "services_file_blocked_at_start",
-	"notification_socket_blocked_at_start", "command_socket_missing_at_start", "command_socket_missing_while_running",
-	"source_ports_exhausted_while_running", "address_missing_at_start",
-	"address_missing_with_its_routes_while_running", "resolver_blocked_at_start",
-}
-
 // For each row of dependencyFaults, the test breaks one dependency of a real agent, checks how the agent behaves, and checks
 // that it recovers after the repair. Each row runs this test again in a child process, in Linux namespaces without a route to
 // the outside.
@@ -266,9 +258,7 @@ func TestAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
 		}
 		return
 	}
-	if !suite.Full.Selected() {
-		suite.Long.Require(t)
-	}
+	suite.Full.Require(t)
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip("this test needs the ip command of iproute2")
 	}
@@ -277,9 +267,6 @@ func TestAgentSurvivesFaultsOfItsDependencies(t *testing.T) {
 	defer rows.Wait()
 	slots := make(chan struct{}, 16)                        // the rows mostly wait
 	for _, f := range slices.Backward(dependencyFaults()) { // the slowest rows are at the end, and should start first
-		if !suite.Full.Selected() && !slices.Contains(quickRows, f.name()) {
-			continue
-		}
 		slots <- struct{}{}
 		rows.Go(func() {
 			defer func() { <-slots }()

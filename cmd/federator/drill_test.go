@@ -46,7 +46,7 @@ func TestDrillCommandOutput(t *testing.T) {
 
 // "drill start --wait" polls the agent until the drill ends, and derives its exit code from the outcome and the report.
 func TestDrillWaitFollowsToTheEnd(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	// Without queries the objective is "unproven". A nil agent means that nothing listens on the socket.
 	for name, tt := range map[string]struct {

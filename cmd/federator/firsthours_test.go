@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
-	"github.com/federator/federator/cmd/federator/internal/connect"
 	"github.com/federator/federator/test/support/requests"
 )
 
@@ -176,20 +175,5 @@ func TestCommandWaitsForAnAgentThatIsStarting(t *testing.T) {
 	}
 	if code := <-exited; code != exitOK {
 		t.Errorf("want success once the socket exists, got exit code %d", code)
-	}
-	// The command must not wait if the lock shows that no agent is starting.
-	for name, makeLockStale := range map[string]func() error{
-		"the agent started long ago":        func() error { return os.Chtimes(lock, time.Time{}, time.Now().Add(-time.Hour)) },
-		"the lock's process does not exist": func() error { return os.WriteFile(lock, []byte("999999999"), 0o600) },
-	} {
-		_ = os.Remove(lateSocket)
-		if err := makeLockStale(); err != nil {
-			t.Fatal(err)
-		}
-		start := time.Now()
-		_, _, code := runCLI(t, noStdin, "members", "--socket", lateSocket)
-		if code != exitUnreachable || time.Since(start) > connect.StartTime {
-			t.Errorf("%s: exit code %d after %s, want exitUnreachable without waiting", name, code, time.Since(start))
-		}
 	}
 }

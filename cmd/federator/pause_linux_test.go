@@ -23,7 +23,7 @@ import (
 // pause, so the agent must keep the connections. When it resumes, each connection's expired timer races with its reader; many
 // connections make a lost race likely. The Unix socket has the same gRPC server as the peer port.
 func TestPausedAgentKeepsConnectionsWhosePingsWereAcknowledged(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	const connections, pause = 20, 11 * time.Second
 	agent, socket := startAgentProcess(t)

@@ -167,7 +167,7 @@ func svidFaults() []svidFault {
 // credential after the repair. Each row of svidFaults runs once for each of its commands, as a real process against a real
 // replica. The cases mostly wait for retries and renewals, so they all run at once.
 func TestSVIDCommandsRecoverFromEveryFault(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	region := startSVIDRegion(t)
 	var cases sync.WaitGroup
 	defer cases.Wait()

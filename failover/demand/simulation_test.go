@@ -222,7 +222,7 @@ func (s *simulation) publish(second int) {
 func TestSimulatedTrafficIsStable(t *testing.T) {
 	const seconds = 1800
 	seeds := 1
-	if suite.Simulations.Selected() {
+	if suite.Full.Selected() {
 		seeds = 5
 	}
 	for _, c := range []struct {

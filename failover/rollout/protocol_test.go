@@ -256,7 +256,7 @@ func (f *federation) randomEvent(random *rand.Rand, cutOff string, overrides boo
 }
 
 func TestNoRegionEndsOnAVersionThatAnotherRolledBack(t *testing.T) {
-	suite.Simulations.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	outcomes := map[canary.State]int{}
 	for seed := range uint64(400) {

@@ -91,7 +91,7 @@ func simulatedRollout(random *rand.Rand, perSecond uint64, stable, next version)
 }
 
 func TestTheManualHasTheFiguresOfTheSimulation(t *testing.T) {
-	suite.Simulations.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	const runs = 200
 	manual, err := os.ReadFile("../../test/SIMULATIONS.md")
@@ -137,7 +137,7 @@ func logNormal(sigma, slowShare float64) version {
 }
 
 func TestTheManualHasTheFiguresOfTheSimulationOfLatency(t *testing.T) {
-	suite.Simulations.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	const runs = 200
 	manual, err := os.ReadFile("../../test/SIMULATIONS.md")

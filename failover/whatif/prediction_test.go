@@ -36,11 +36,8 @@ const declared, queried, unknown = "declared", "queried", "unknown"
 // -run 'TestPredictionMatchesTheEvent/seed_17$'.
 func TestPredictionMatchesTheEvent(t *testing.T) {
 	seeds := 10
-	switch {
-	case suite.Full.Selected():
+	if suite.Full.Selected() {
 		seeds = 1000
-	case suite.Simulations.Selected():
-		seeds = 100
 	}
 	verdicts, failures := map[string]int{}, map[string]int{}
 	for seed := range 1000 {

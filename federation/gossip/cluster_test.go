@@ -18,7 +18,7 @@ import (
 // Six replicas gossip over loopback. The subtests share them and run in order. Digest comparison is turned off, because it would
 // repair, and so hide, a health change that gossip failed to deliver.
 func TestGossipAcrossThreeRegions(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	w := newWorld(t, "us eu asia", replicasEach(2))
 	w.until("all replicas to see each other", w.converged)

@@ -24,7 +24,7 @@ func (n *node) member(other NodeName) Member {
 // A firewall allows one replica's TCP traffic, but blocks its UDP. All replicas must report the blocked direction (LostThere is
 // outbound, LostHere inbound) and keep gossiping through tunnels. The tunnels close when UDP works again.
 func TestTunnelCarriesGossipWhileUDPIsBlocked(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	for name, blocked := range map[string]struct{ out, in bool }{ // directions as seen from the replica behind the firewall
 		"both ways":     {out: true, in: true},
 		"outbound only": {out: true},

@@ -24,7 +24,6 @@ import (
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
-	"github.com/federator/federator/test/support/suite"
 )
 
 // sourceFixture is a source with real informers and a fake client. Package kube tests the connection to an API server.
@@ -118,7 +117,6 @@ func TestSourceWaitsForInformerSync(t *testing.T) {
 // The source reads the networks of the cluster's clients from its Nodes. While it may not list them, it still publishes the
 // services, and sets Unplaced to say that the networks are unknown. It recovers without a restart when the right is granted.
 func TestSourcePublishesDespiteUnreadableNodes(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
 	src, startInformers := newSourceFixture(t)
 	var granted atomic.Bool

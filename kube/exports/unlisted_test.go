@@ -17,7 +17,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/test/support/must"
-	"github.com/federator/federator/test/support/suite"
 )
 
 // publishedBefore holds published sets by service name.
@@ -30,7 +29,6 @@ func (p publishedBefore) PublishedOf(name catalog.ServiceName) *catalog.Endpoint
 // The source may not list ServiceExports at first. It keeps updating web and old, which it published earlier, and does not
 // publish private. Once it may list them, it withdraws old, which has no export.
 func TestSourceFollowsPublishedServicesWhenExportsAreUnreadable(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
 	published := publishedBefore{}
 	for _, name := range []string{"web", "old"} {

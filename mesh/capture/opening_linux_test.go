@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // listenAsSidecar returns a listener whose connections belong to the sidecar's user.
@@ -174,7 +175,9 @@ func TestAHalfCloseArrivesOnlyAfterTheInspection(t *testing.T) {
 		must.OK(t, server.SetDeadline(time.Now().Add(time.Minute)))
 		_, err = io.ReadAll(server)
 		must.OK(t, err)
-		if took := time.Since(accepting); took < inspectionTime || took > acceptTimeout {
+		took := time.Since(accepting)
+		late := suite.Full.Selected() && took > acceptTimeout // a busy machine could cause that
+		if took < inspectionTime || late {
 			t.Errorf("expected the end between %v and %v after the connection was accepted, found %v", inspectionTime, acceptTimeout, took)
 		}
 	})

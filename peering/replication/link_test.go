@@ -24,6 +24,7 @@ func TestRegionIsImportedAndFollowed(t *testing.T) {
 	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
 	us := n.region("us", replicaCount(1))[0]
 	await.True(t, time.Minute, "the snapshot is here", func() bool { return us.isSyncedWith(eu) })
+	published := time.Now()
 	eu.publish(endpointSet("web", 2), endpointSet("api", 2))
 	await.True(t, time.Minute, "the change is here", func() bool { return us.isSyncedWith(eu) })
 	want, _ := eu.catalog.Snapshot("eu")
@@ -42,9 +43,7 @@ func TestRegionIsImportedAndFollowed(t *testing.T) {
 	if s.Error != "" || s.RemovedEpoch != 0 {
 		t.Errorf("got %+v, want no error and no removal", s)
 	}
-	if time.Since(us.importer.Evidence("eu")) > 5*time.Second {
-		t.Fatal("expected the region to have been heard from just now")
-	}
+	await.True(t, time.Minute, "the stream gives newer evidence of the region", func() bool { return us.importer.Evidence("eu").After(published) })
 	if n := us.metric("received_snapshots_total", "eu"); n != 1 {
 		t.Fatalf("%v snapshots, want 1", n)
 	}
@@ -133,9 +132,8 @@ func TestLinkUsesRelayOnlyWhileRegionIsUnreachable(t *testing.T) {
 	await.True(t, time.Minute, "the other replica relays", relayed)
 	eu.publish(endpointSet("web", 2))
 	await.True(t, time.Minute, "a change came through the other replica", func() bool { return us[0].isSyncedWith(eu) && relayed() })
-	if time.Since(us[0].importer.Evidence("eu")) > 5*time.Second {
-		t.Fatal("expected the relay to report that the region was heard from just now")
-	}
+	changed := time.Now()
+	await.True(t, time.Minute, "the relay reports newer evidence of the region", func() bool { return us[0].importer.Evidence("eu").After(changed) })
 	n.disconnect("us-1", "eu-0")
 	await.True(t, time.Minute, "a relay that heard nothing does not count as synced", func() bool {
 		return !us[0].importer.Synced("eu") && !us[1].importer.Synced("eu")

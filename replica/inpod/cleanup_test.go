@@ -107,7 +107,7 @@ func TestCleanupRecordsTrustDomainWithoutRestart(t *testing.T) {
 // A pod has been admitted, but goes down before it has deleted its waiting ConfigMap, as when its node reboots. If the other
 // replicas took that for a lost volume and removed the member, the pod could never become ready on this volume.
 func TestInterruptedJoinIsNotTakenForLostVolume(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	for name, storedAdmission := range map[string]bool{"after storing the admission": true, "before storing the admission": false} {
 		t.Run(name, func(t *testing.T) {

@@ -36,7 +36,7 @@ func (r *runningPod) awaitNotReady(what string) {
 // A replica leaves in a scale-down, and its pod later returns on the same volume. The pod must empty the volume and behave like a
 // new one: it joins only after both of its load balancers have an address.
 func TestPodOnVacatedVolumeWaitsForLoadBalancer(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.allowTrustDomainCreation()
@@ -99,7 +99,7 @@ func (c *cluster) assignAddress(s *corev1.Service, address string) {
 // A member restarts behind load balancers, and the one for gossip has no address yet. The member keeps its previous gossip
 // address, and then advertises each address that the load balancer gets.
 func TestMemberFollowsLoadBalancerAddresses(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	const replicas, ordinal = 1, 0
 	c := newCluster(t, replicas)

@@ -309,7 +309,7 @@ func (c *cluster) allowTrustDomainCreation() {
 // Three pods wait, alive but not ready, until one may create the trust domain. The region's members then follow the pods through
 // restarts, a lost volume, and scaling down and up.
 func TestMembershipFollowsStatefulSetScale(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	pods := []*runningPod{c.start(0, "disk-0"), c.start(1, "disk-1"), c.start(2, "disk-2")}
@@ -368,7 +368,7 @@ func TestMembershipFollowsStatefulSetScale(t *testing.T) {
 // One voter is down, and another restarts at a new address. Storing that address needs its own vote. These pods have no DNS names,
 // as when the cluster's DNS is down.
 func TestPodThatTheQuorumNeedsIsFoundAtItsNewAddress(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.allowTrustDomainCreation()

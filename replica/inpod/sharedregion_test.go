@@ -91,7 +91,7 @@ func (r *runningPod) restartFor(action podrecovery.Action, ordinal int) *running
 
 // Two StatefulSets with the same pods form one region. Each looks after its own replicas only.
 func TestTwoClustersShareARegion(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	first, second := newCluster(t, 3), newCluster(t, 3)
 	first.allowTrustDomainCreation()

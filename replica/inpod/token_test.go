@@ -17,7 +17,7 @@ import (
 // token. The pod deletes a Secret that a replica created, and so gets a new token. A user's Secret stays until the user deletes
 // it.
 func TestUsedTokenIsReplacedUnlessUserSupplied(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
 	for name, annotations := range map[string]map[string]string{
 		"created by a replica": {pod.ExpiresAnnotation: time.Now().Add(time.Hour).UTC().Format(time.RFC3339)},

@@ -103,7 +103,7 @@ func TestParseReadsEveryLayout(t *testing.T) {
 
 // The limits on the values of any file must not refuse the largest services file.
 func TestParseReadsAFileAtTheLimits(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	const each = MaxEndpoints / MaxServices
 	data := largeFile(MaxServices, each, 1)
 	if got, err := Parse(data, "c"); err != nil || len(got.Sets) != MaxServices {

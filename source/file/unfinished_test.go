@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/source"
-	"github.com/federator/federator/test/support/suite"
 )
 
 // bench is a services file that is read when the test says so, at a time that the test
@@ -154,7 +153,6 @@ func TestAnAgentThatStartsTakesAnOldFileForWholeAndANewOneNot(t *testing.T) {
 // Whatever else is written in the folder, without a pause, the file is read and comes to
 // its end.
 func TestABusyFolderHoldsNothingUp(t *testing.T) {
-	suite.Long.Require(t)
 	path := filepath.Join(t.TempDir(), "services.yaml")
 	write(t, path, []byte(both))
 	next := run(t, path)

@@ -12,9 +12,9 @@ import (
 // these do side by side.
 func TestNamespaces(t *testing.T) {
 	for _, story := range []struct {
-		name string
-		told func(*testing.T)
-		inCI bool
+		name  string
+		told  func(*testing.T)
+		quick bool
 	}{
 		{"a service of one cluster is called from all", calledFromAll, true},
 		{"callers use their own cluster, and the next while that has no pods", ownThenNext, true},
@@ -25,7 +25,7 @@ func TestNamespaces(t *testing.T) {
 		{"a drill of a namespace moves its callers and brings them back", drillMoves, false},
 	} {
 		t.Run(story.name, func(t *testing.T) {
-			if !story.inCI {
+			if !story.quick {
 				suite.Full.Require(t)
 			}
 			t.Parallel()

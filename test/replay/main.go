@@ -130,7 +130,7 @@ func (o options) play(ctx context.Context, binary string, seed uint64, name stri
 	args := append([]string{"-test.v", "-test.timeout=2h", "-test.run", o.test, "-seeds=1"}, o.testFlags...)
 	test := exec.CommandContext(ctx, binary, args...)
 	test.Dir = "replica"
-	test.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=off", "FEDERATOR_SUITES=long",
+	test.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=off", "FEDERATOR_SUITES=full",
 		fmt.Sprint("FEDERATOR_SEED=", seed), "FEDERATOR_PACKETS="+name+".packets")
 	log, failure := test.CombinedOutput()
 	if err := errors.Join(ctx.Err(), os.WriteFile(name+".log", log, 0o644)); err != nil {

@@ -295,7 +295,7 @@ func (f *federation) simulate(days int, afterTick func()) error {
 // Three modelled regions rotate their keys for ten years, with random partitions, manual rotations, taints and pauses. After
 // every tick, each replica and workload must accept every certificate whose CA is not tainted.
 func TestRotationRejectsNoValidCertificateInTenYears(t *testing.T) {
-	suite.Simulations.Require(t)
+	suite.Full.Require(t)
 	checks := flag.Lookup("rapid.checks").Value
 	if os.Getenv("RAPID_CHECKS") == "" { // use fewer runs, because each has 7,000 steps
 		defer checks.Set(checks.String())

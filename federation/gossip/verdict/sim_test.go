@@ -344,7 +344,7 @@ func everyTwoHours(rng *rand.Rand, end time.Duration) []outage {
 // Under constant 20% packet loss, a region really fails about every two hours. Each outage must be detected within three
 // seconds, and the loss alone must never make a region look unreachable.
 func TestJudgeOverThirtyDaysOfPacketLoss(t *testing.T) {
-	suite.Simulations.Require(t)
+	suite.Full.Require(t)
 	const seed = 20261122
 	models := []struct {
 		name string
