@@ -50,26 +50,32 @@ chart: ## regenerate the Helm chart in deploy/chart from the manifests, the CRDs
 dev: build ## three regions on this machine
 	@bin/federator dev
 
-clusters: ## three real Kubernetes clusters on this machine to try federator on, until Ctrl-C; NETWORKS=separate for gateways; root on Linux, see docs/install/kubernetes.md
-	@$(PROGRESS) ./cmd/federator ./test/controlplane/up
+clusters: ## three real Kubernetes clusters on this machine to try federator on, until Ctrl-C; NETWORKS=separate for gateways; FEDERATOR_BINARY=PATH: with that program; root on Linux, see docs/install/kubernetes.md
+	@$(PROGRESS) $(if $(FEDERATOR_BINARY),,./cmd/federator) ./test/controlplane/up
 	@go build -o bin/clusters ./test/controlplane/up
-	@bin/clusters --envoy "$$(make -s envoy)" --networks $(or $(NETWORKS),flat)
+	@bin/clusters --envoy "$$(make -s envoy)" --networks $(or $(NETWORKS),flat) --binary '$(FEDERATOR_BINARY)'
 
-##@ Test; test and e2e accept RUN=pattern, RACE=1, and TESTFLAGS='flags of go test'
+##@ Test; test and e2e accept RUN=pattern, FULL=1 for the cases that CI leaves out, RACE=1, and TESTFLAGS='flags of go test'
 
 test e2e: CGO_ENABLED := $(if $(RACE),1,0)
-# value keeps a $ in the pattern.
-GO_TEST = go test$(if $(RACE), -race) -timeout 30m$(if $(value RUN), -run '$(value RUN)')
+# Many tests wait, so four packages run at a time. value keeps a $ in the pattern.
+GO_TEST = FEDERATOR_SUITES=$(if $(FULL),full) go test -p 4 -timeout $(if $(FULL),90m,30m)$(if $(RACE), -race)$(if $(value RUN), -run '$(value RUN)')
 
-comma = ,
-UNKNOWN_SUITES = $(filter-out long simulations full,$(subst $(comma), ,$(SUITES)))
 SUITE_FOLDERS = $(foreach suite,$(SUITE),$(if $(filter ./%,$(suite)),$(suite),./test/$(suite)))
 MISSING_FOLDERS = $(strip $(foreach folder,$(SUITE_FOLDERS),$(if $(wildcard $(folder:/...=)),,$(folder))))
 
-test: ## the package tests; SUITES=long,simulations adds the longer ones; PACKAGES=./dns selects packages
-	$(if $(UNKNOWN_SUITES),$(error SUITES names $(UNKNOWN_SUITES); expected long, simulations or full))
+test: ## the package tests; PACKAGES=./dns selects packages
 	@$(PROGRESS) -test $(if $(RACE),-race) $(or $(PACKAGES),./...)
-	FEDERATOR_SUITES='$(SUITES)' $(GO_TEST) $(or $(PACKAGES),./...) $(TESTFLAGS)
+	$(GO_TEST) $(or $(PACKAGES),./...) $(TESTFLAGS)
+
+# The goroutines of these packages share state by design.
+CONCURRENT = ./catalog ./dns ./federation/... ./peering/... ./source/... ./internal/wait
+race: ## the tests of the concurrent packages, under the race detector; needs a C compiler
+	@GORACE=atexit_sleep_ms=0 $(MAKE) --no-print-directory test RACE=1 PACKAGES='$(CONCURRENT)'
+
+test-modules: ## the tests of the image, the packages and federator-pkcs11, which are modules of their own; root on Linux
+	FEDERATOR_SUITES=full go test -C tools -count=1 -timeout 60m ./image ./packages $(TESTFLAGS)
+	CGO_ENABLED=1 go test -C cmd/federator-pkcs11 -count=1 . $(TESTFLAGS)
 
 replay: ## SEED=17: that seed of TestEmergencies, the same run each time; SEEDS=100: further seeds; RUNS=2: compare runs; compiles everything again
 	@go run ./test/replay -seed $(or $(SEED),1) -seeds $(or $(SEEDS),1) -runs $(or $(RUNS),1) $(if $(value RUN),-run '$(value RUN)') -- $(TESTFLAGS)
@@ -77,11 +83,11 @@ replay: ## SEED=17: that seed of TestEmergencies, the same run each time; SEEDS=
 properties: ## the packages that have properties, with a new seed and 2,000 cases each
 	RAPID_SEED=0 RAPID_CHECKS=2000 go test -count=1 -timeout 90m $(call FOLDERS_WITH,pgregory.net/rapid) $(TESTFLAGS)
 
-e2e: ## SUITE='mesh xds': these folders of test, or other packages as ./path; FULL=1 adds what CI leaves out; most need root on Linux
+e2e: ## SUITE='mesh xds': these folders of test, or other packages as ./path; most need root on Linux
 	@[ -n "$(SUITE)" ] && [ -z "$(MISSING_FOLDERS)" ] || { echo "$(if $(MISSING_FOLDERS),there is no folder $(MISSING_FOLDERS); )name a suite, as in make e2e SUITE=mesh; the suites are:"; git grep -l '^//go:build e2e' -- '*_test.go' | xargs -n1 dirname | sed 's|^test/||; t; s|^|./|' | sort -u | fmt; exit 2; } >&2
 	@$(MAKE) --no-print-directory envoy >/dev/null
 	$(if $(FEDERATOR_BINARY),@echo "testing $(FEDERATOR_BINARY) because FEDERATOR_BINARY is set")
-	FEDERATOR_SUITES=$(if $(FULL),full) $(GO_TEST) -tags e2e -count=1 $(SUITE_FOLDERS) $(TESTFLAGS)
+	$(GO_TEST) -tags e2e -count=1 $(SUITE_FOLDERS) $(TESTFLAGS)
 
 fixture: ## writes what this release stores to test/stored/testdata; needs root on Linux
 	@$(MAKE) --no-print-directory e2e SUITE=stored RUN=TestGenerateFixture TESTFLAGS='-v -update $(FIXTURE_FLAGS)'
@@ -112,14 +118,12 @@ fuzz: ## every fuzz target, with FUZZTIME inputs each (default 100000x)
 			echo "$$pkg $$f"; (cd $$pkg && "$$bin/$${pkg##*/}.test" -test.run '^$$' -test.fuzz "^$$f$$" -test.fuzztime $${FUZZTIME:-100000x} -test.fuzzminimizetime 1000x -test.fuzzcachedir "$$cache/$$pkg") || failed="$$failed $$f"; done; done; \
 	[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
-ci: ## what must pass before a change lands; root on Debian; SKIP=e2e: without real Kubernetes
+ci: ## what must pass before a change lands; root on Debian
 	.ci/run
 
-release-gate: ## what must pass on the commit of a release, besides CI; root on Debian, takes up to two hours, and resumes
-	@go build -o bin/release ./test/release && exec bin/release -gate -only '$(ONLY)' -skip '$(SKIP)'
-
-release-check: ## all that CI does not run, recorded in test/release/RECORD.md; root on Debian, takes hours, and resumes; ONLY=a,b repeats steps; SKIP=a,b leaves them out
-	@go build -o bin/release ./test/release && exec bin/release -only '$(ONLY)' -skip '$(SKIP)'
+release-check: ## all tests that CI does not run; root on Debian, takes hours, and resumes; ONLY=a,b repeats these steps
+	@.ci/install release
+	@go build -o bin/release ./test/release && exec bin/release -only '$(ONLY)'
 
 ##@ Measure, and update the manual; all but bench need root on Linux, and nothing else beside them
 
@@ -143,6 +147,9 @@ lab: ## every scenario of the failure lab, into test/lab/README.md; FEDERATOR_SE
 
 soak: ## faults composed by a seed on one world, for SOAK (default 10m)
 	SOAK=$${SOAK:-10m} $(LAB) -v -run '^TestSoak$$' ./test/lab
+
+overload: ## bursts and floods against replicas, sidecars and gateways, and how soon they recover
+	@$(MAKE) --no-print-directory e2e FULL=1 SUITE=overload
 
 verdicts: ## region failure detection compared with memberlist, for VERDICTS (25m) of loss, jitter and starvation, into docs/reference/measurements.md
 	VERDICTS=$${VERDICTS:-25m} $(LAB) -v -parallel 4 -run '^TestRegionsLiveWith' ./test/lab/verdicts

@@ -85,7 +85,8 @@ func pages(t *testing.T) []string {
 		"../federation/DESIGN.md", "../federation/REPLICATION.md", "../federation/TRUST.md", "../identity/DESIGN.md",
 		"../failover/rollout/DESIGN.md", "../convert/istio/README.md", "../deploy/README.md", "../test/README.md",
 		"../locality/DESIGN.md", "../signals/DESIGN.md", "../convert/README.md", "../test/release/README.md",
-		"../test/performance/README.md", "../test/SIMULATIONS.md", "../test/conformance/README.md", "../test/lab/README.md", "../test/release/RECORD.md")
+		"../test/performance/README.md", "../test/SIMULATIONS.md", "../test/conformance/README.md", "../test/lab/README.md", "../test/release/RECORD.md",
+		"../test/clusters/README.md")
 }
 
 var (

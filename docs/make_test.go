@@ -57,13 +57,9 @@ func TestAMistypedSuiteIsRefused(t *testing.T) {
 	if _, err := exec.LookPath("make"); err != nil {
 		t.Skip("no make in PATH")
 	}
-	for line, want := range map[string]string{
-		"test SUITES=long,lnog PACKAGES=./nothing": "SUITES names lnog; expected long, simulations or full",
-		"e2e SUITE=nosuch":                         "there is no folder ./test/nosuch; name a suite",
-	} {
-		out, err := exec.Command("make", append([]string{"-C", ".."}, strings.Fields(line)...)...).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), want) {
-			t.Errorf("make %s: expected an error with %q, found %s%v", line, want, out, err)
-		}
+	const want = "there is no folder ./test/nosuch; name a suite"
+	out, err := exec.Command("make", "-C", "..", "e2e", "SUITE=nosuch").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), want) {
+		t.Errorf("expected an error with %q, found %s%v", want, out, err)
 	}
 }

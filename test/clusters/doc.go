@@ -6,7 +6,8 @@
 // Most tests call need, and share one federation, which the first of them starts: the clusters us-west, eu-central and
 // asia-east, each a region of that name. eu-central is installed by the command install, and the others from
 // deploy/clusters. Their nodes have no pod CIDRs, and a second field manager edits their webhooks. The tests run in the
-// order of their files, and leave the federation as they found it. CI runs those that do not require suite.Full:
+// order of their files, and leave the federation as they found it. These do not require suite.Full, and CI runs the
+// first test of formed_test.go, and namespaces_test.go:
 //
 //	formed_test.go      installation, joining, and a second installation
 //	namespaces_test.go  exports, imports and failover; with suite.Full also policies, drills and identities
