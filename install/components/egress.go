@@ -37,7 +37,7 @@ func Egress(ctx context.Context, client kubernetes.Interface, namespace string) 
 		found.Replicas = int(*envoys.Spec.Replicas)
 	}
 	for _, c := range pod.Containers {
-		if c.Name == "envoy" && c.Image != inject.DefaultEnvoyImage {
+		if c.Name == "envoy" && inject.UpgradeEnvoyImage(c.Image) != inject.DefaultEnvoyImage {
 			found.EnvoyImage = c.Image
 		}
 	}

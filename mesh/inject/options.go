@@ -15,6 +15,8 @@ import (
 const (
 	// DefaultEnvoyImage is the Envoy release that federator is tested with.
 	DefaultEnvoyImage = "envoyproxy/envoy:distroless-v1.40.2"
+	// previousEnvoyImage is the default of release 0.8.0.
+	previousEnvoyImage = "envoyproxy/envoy:distroless-v1.40.0"
 	// DefaultCertificateLifetime leaves at least 12 hours for an outage, because renewal begins at half of it.
 	DefaultCertificateLifetime = identity.MaxWorkloadTTL
 
@@ -78,4 +80,13 @@ func validateImage(field, image string) error {
 		return fmt.Errorf("kubernetes.sidecars.%s %.80q: expected an image reference of at most 512 characters, without spaces", field, image)
 	}
 	return nil
+}
+
+// UpgradeEnvoyImage returns the image that an installed Envoy gets in an upgrade. The default of the previous release becomes
+// [DefaultEnvoyImage]. Any other image stays, because the user has chosen it.
+func UpgradeEnvoyImage(installed string) string {
+	if installed == previousEnvoyImage {
+		return DefaultEnvoyImage
+	}
+	return installed
 }

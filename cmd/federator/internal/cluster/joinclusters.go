@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/mesh/inject"
 )
 
 // joinFlags are the flags of join that apply only to Kubernetes clusters.
@@ -194,7 +195,7 @@ func withDefaultsOfMember(v deploy.Values, member *install.Facts, passed func(fl
 	}
 	v.Network = cmp.Or(v.Network, member.Network)
 	if v.Network != "" && !v.NoGateway {
-		v.GatewayImage = cmp.Or(v.GatewayImage, member.GatewayImage)
+		v.GatewayImage = cmp.Or(v.GatewayImage, inject.UpgradeEnvoyImage(member.GatewayImage))
 	}
 	return v
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/install"
 	"github.com/federator/federator/kube/laptop"
+	"github.com/federator/federator/mesh/inject"
 )
 
 const networkUsage = "the cluster's network, such as aws-east; adds the gateways that connect workloads in different networks"
@@ -42,7 +43,7 @@ func withInstalledNetwork(v deploy.Values, installed *install.Facts, passed func
 	if !passed("gateway-replicas") {
 		v.GatewayReplicas, v.NoGateway = installed.GatewayReplicas, installed.NoGateway
 	}
-	setIf(!passed("gateway-image") && !v.NoGateway, &v.GatewayImage, installed.GatewayImage)
+	setIf(!passed("gateway-image") && !v.NoGateway, &v.GatewayImage, inject.UpgradeEnvoyImage(installed.GatewayImage))
 	return v
 }
 

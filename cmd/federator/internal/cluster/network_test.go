@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/deploy"
 	"github.com/federator/federator/install"
+	"github.com/federator/federator/mesh/inject"
 )
 
 // parsed returns the values of the pod flags on a command line, and which flags it has.
@@ -57,6 +58,10 @@ func TestInstallKeepsTheNetworkAndExposesTheReplicas(t *testing.T) {
 			want:      networkSettings{Network: "default", Expose: "hostport"},
 		},
 		{installed: networked, want: networkSettings{Network: "aws", Expose: "pod", GatewayReplicas: 3, GatewayImage: "envoy:1"}},
+		{
+			installed: install.Facts{Installed: true, Expose: "pod", Network: "aws", GatewayImage: "envoyproxy/envoy:distroless-v1.40.0"},
+			want:      networkSettings{Network: "aws", Expose: "pod", GatewayImage: inject.DefaultEnvoyImage},
+		},
 		{
 			installed: networked,
 			line:      "--gateway-replicas 0",
