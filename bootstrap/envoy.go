@@ -37,7 +37,7 @@ func (b *Config) Envoy(p envoy.Proxy, admin netip.AddrPort) Document {
 		layers = append(layers, ir.WeightsLayer)
 	}
 	out := Document{
-		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{ir.MetadataKey: markProxy(p)}},
+		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{ir.MetadataKey: p}},
 		"dynamic_resources": Document{
 			"ads_config": adsConfig(),
 			"cds_config": translate.EnvoyJSON(translate.OverADS()), "lds_config": translate.EnvoyJSON(translate.OverADS()),

@@ -19,7 +19,7 @@ import (
 // with the files of [Config.EnvoySecrets]. admin is on loopback, or zero for a [tunnel.AdminSocket] in that directory.
 func (b *Config) Gateway(g eastwestxds.Gateway, secrets string, admin netip.AddrPort) Document {
 	node := eastwestxds.Node{Gateway: g, Secrets: secrets, AdminPort: admin.Port()}
-	marked := markedGateway{Node: node, InternalListeners: true, CPU: ir.LongQueuesCPU}
+	marked := markedGateway{Node: node, CPU: ir.LongQueuesCPU}
 	out := b.tunnelGateway(g.Name, Document{eastwestxds.MetadataKey: marked}, secrets, adminOf(admin, secrets, g.Address), gatewayStats())
 	extension := internalListenerExtension()
 	extension["typed_config"].(Document)["buffer_size_kb"] = eastwestxds.RelayBufferKiB

@@ -59,7 +59,7 @@ func (b *Config) sidecar(node sidecar.Node, adminSocket string, replicas *cluste
 	toReplicas := []Document{{"envoy_grpc": Document{"cluster_name": replicas.GetName()}}}
 	bootstrap := b.withSignals(Document{
 		"node": Document{"id": b.Node, "cluster": b.TrustDomain, "locality": b.Locality, "metadata": Document{
-			sidecar.MetadataKey: markedSidecar{Node: node, SmallBuffers: true, CPU: ir.LongQueuesCPU},
+			sidecar.MetadataKey: markedSidecar{Node: node, CPU: ir.LongQueuesCPU},
 		}},
 		"dynamic_resources": Document{
 			"ads_config": adsConfig(),

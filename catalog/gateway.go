@@ -6,8 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // The kinds of objects that describe east-west gateways. Only the region in an object's name may write it.
@@ -96,7 +94,7 @@ type GatewayPool struct {
 	// Gateways is ordered by name, and never empty.
 	Gateways   []Gateway
 	Generation TunnelGeneration
-	// Balances is true if the gateways support balancing lanes, whichever of the region's replicas they connect to.
+	// Balances is true if the gateways that are not withdrawn support balancing lanes.
 	Balances bool
 }
 
@@ -156,11 +154,8 @@ func (c *Catalog) gatewayPools(gateways []*Object, networkOfRegion map[string]st
 			p.Gateways = append(p.Gateways, *g)
 		}
 	}
-	for region, p := range pools {
+	for _, p := range pools {
 		p.Balances = !slices.ContainsFunc(p.Gateways, func(g Gateway) bool { return !g.Balances && !g.Withdrawn })
-		for _, r := range c.records.regions[region].byKind[RecordReplica] {
-			p.Balances = p.Balances && r.Replica.MaxProtocol >= raftprotocol.KeptConnections
-		}
 	}
 	return pools
 }

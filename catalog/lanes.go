@@ -12,8 +12,8 @@ import (
 // that endpoint. Such a forwarding is a lane. It names the endpoint by its slot, a small number that is stable within its set.
 //
 // A balancing lane leads to all preferred endpoints of a set instead, and the remote gateway chooses one for each connection. It is for
-// the readers of EndpointSlices, many of which keep only one port for each address. Its slot is above [MaxSlots], so that release
-// 0.7.0 ignores it. A set can have several, because kube-proxy weighs a cluster by its number of addresses and ports.
+// the readers of EndpointSlices, many of which keep only one port for each address. Its slot is above [MaxSlots].
+// A set can have several, because kube-proxy weighs a cluster by its number of addresses and ports.
 
 // KindLanes is the kind of a [LanePage]. See [LanePageKey] for its name.
 const KindLanes ObjectKind = "lanes"

@@ -34,7 +34,7 @@ func (t RegionTrust) Has(region string) bool { return t.All || slices.Contains(t
 // any trusted region can write.
 //
 // All other requests follow the ordinary trust, so an upgrade disables no operator or foreign trust domain. The rule follows the
-// authority role in a handover or a takeover. A replica of release 0.7 does not enforce it.
+// authority role in a handover or a takeover.
 type RootAccess struct {
 	Authority string
 	Trust     RegionTrust // of the authority region

@@ -92,7 +92,7 @@ type Path struct {
 	Gateways []netip.Addr
 	// Generation selects one of a lane's two ports. A change makes clients reconnect; see [TunnelGeneration.Clients].
 	Generation uint64
-	// Balances is true if the gateways at both ends support balancing lanes. It is false during an upgrade from 0.7.0.
+	// Balances is true if the gateways at both ends support balancing lanes.
 	Balances bool
 }
 

@@ -359,8 +359,4 @@ func TestRenderNamesNoImageOnAForeignDomain(t *testing.T) {
 	if text, err := Render(v); err != nil || bytes.Contains(text, []byte("federator.dev/federator")) {
 		t.Errorf("expected manifests without the placeholder image, found error %v and\n%s", err, text)
 	}
-	v.Image = "federator.dev/federator:dev"
-	if _, err := Render(v); err == nil || !strings.Contains(err.Error(), "pass --image") {
-		t.Errorf("expected the former default to be refused, found %v", err)
-	}
 }

@@ -95,10 +95,6 @@ func (v Values) validate() error {
 	if strings.ContainsAny(v.Image, " \t\n") {
 		errs = append(errs, fmt.Errorf("image: expected NAME:TAG or NAME@DIGEST, found %q", v.Image))
 	}
-	if strings.HasPrefix(v.Image, "federator.dev/") { // the default of earlier releases, which install and join would copy
-		errs = append(errs, fmt.Errorf("image %q: the project does not own federator.dev, so a cluster must not pull from it; "+
-			"pass --image with your own registry, or with %s", v.Image, version.Image()))
-	}
 	if v.Ephemeral && v.StorageClass != "" {
 		errs = append(errs, errors.New("--storage-class cannot be combined with --ephemeral"))
 	}

@@ -21,9 +21,6 @@ import (
 // Changes returns the objects in the manifests that [Install] would create or change. It uses a
 // server-side dry run. forcedFields has the same meaning as for Install.
 func Changes(ctx context.Context, c *laptop.Cluster, manifests []byte, forcedFields ...string) ([]unstructured.Unstructured, error) {
-	if err := mayUpgrade(ctx, c); err != nil {
-		return nil, err
-	}
 	objects, err := objectsInApplyOrder(manifests)
 	if err != nil {
 		return nil, err

@@ -2,12 +2,10 @@ package install
 
 import (
 	"encoding/json"
-	"errors"
 	"maps"
 	"slices"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -15,7 +13,6 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
-	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -77,17 +74,5 @@ func TestDryRunListsWhatChangesAndWritesNothing(t *testing.T) {
 	}
 	if want := []string{"modified", "new", "unknown-kind"}; !slices.Equal(names, want) {
 		t.Errorf("got the changes %q, want %q", names, want)
-	}
-}
-
-func TestChangesRefusesAnUpgradeThatInstallWouldStop(t *testing.T) {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{
-		Namespace:   "shop",
-		Name:        "web",
-		Annotations: map[string]string{"federator.dev/endpoints-from": "web-pods"},
-	}}
-	_, err := Changes(t.Context(), &laptop.Cluster{Core: fake.NewSimpleClientset(service)}, nil)
-	if !errors.Is(err, keptname.ErrBorrowsPods) {
-		t.Errorf("got %v, want %v", err, keptname.ErrBorrowsPods)
 	}
 }

@@ -115,9 +115,6 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 		steps := append(f.warnings(zone), "a new rule takes effect within two minutes; otherwise check that no NetworkPolicy or firewall "+
 			"blocks port 53 from the DNS pods to the replicas, and see docs/clients/cluster-dns.md")
 		note(severe, "there is a forwarding rule, but "+f.lookup.failure, strings.Join(steps, "\n"))
-	case outdated && f.lacksCache(zone):
-		l.noteIn(checksDNS, info, codeDNSZone, "a forwarding rule that keeps answering while the replicas are down",
-			"the rule of an earlier release, which has no cache", install+" again")
 	case outdated && hasAnyRule:
 		note(warning, "a forwarding rule that differs from the one that federator writes", install+" again")
 	case f.needsNodeLocalRule() && !f.lookup.resolved:

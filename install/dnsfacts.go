@@ -207,14 +207,6 @@ func (f *DNSFacts) addRule(text, zone string) (string, error) {
 
 var cachePlugin = regexp.MustCompile(`(?s)    cache [^}]*}\n`)
 
-// lacksCache reports whether the forwarding rule is right except for its cache, which earlier releases did not write.
-func (f *DNSFacts) lacksCache(zone string) bool {
-	stub := f.stub(zone)
-	stub.HasTimeouts = false
-	plain := cachePlugin.ReplaceAllString(stub.Block(), "")
-	return strings.Contains(f.Corefile, plain) || strings.Contains(f.Custom[customKey], plain)
-}
-
 // stub returns the forwarding rule, on the port that the cluster's DNS serves.
 func (f *DNSFacts) stub(zone string) clusterdns.Stub {
 	s := clusterdns.Stub{Zone: zone, To: f.Service, HasTimeouts: f.acceptsTimeouts && f.addOn == nil}

@@ -21,7 +21,6 @@ import (
 	"k8s.io/client-go/restmapper"
 
 	"github.com/federator/federator/kube/installed"
-	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/kube/pod"
 	"github.com/federator/federator/replica/v1alpha1"
@@ -38,9 +37,6 @@ const fieldManager = "federator"
 //   - The StatefulSet fields in forcedFields, such as [Scale], are overwritten, because the user passed them explicitly.
 //   - A Deployment's replica count is overwritten, and so are the webhook selectors that AKS has edited.
 func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, progress func(string), forcedFields ...string) error {
-	if err := mayUpgrade(ctx, c); err != nil {
-		return err
-	}
 	kinds, err := Objects(crds)
 	if err != nil {
 		return err
@@ -76,14 +72,6 @@ func Install(ctx context.Context, c *laptop.Cluster, crds, manifests []byte, pro
 			return fmt.Errorf("apply %s %s in %s: %w", o.GetKind(), o.GetName(), c.Context, withAdvice(err, o.GetKind()))
 		}
 		progress("applied " + o.GetKind() + " " + o.GetName())
-	}
-	return nil
-}
-
-// mayUpgrade returns an error if Services would lose their pods. It ignores that they cannot be listed, because the replicas check again.
-func mayUpgrade(ctx context.Context, c *laptop.Cluster) error {
-	if err := keptname.CheckUpgrade(ctx, c.Core); errors.Is(err, keptname.ErrBorrowsPods) {
-		return fmt.Errorf("context %s: %w", c.Context, err)
 	}
 	return nil
 }

@@ -417,12 +417,12 @@ func TestExamineProblems(t *testing.T) {
 			},
 			want: []string{"info dns-node-local"},
 		},
-		"the rule of an earlier release has no cache": {
+		"the rule has no cache": {
 			change: func(f *Facts) {
 				f.DNS = coreDNS
 				f.DNS.Corefile += "# BEGIN federator.dev\nclusterset.local:53 {\n    errors\n    forward . 10.96.0.9\n}\n# END federator.dev\n"
 			},
-			want: []string{"info dns-zone"},
+			want: []string{"warning dns-zone"},
 		},
 	} {
 		f := member("a")

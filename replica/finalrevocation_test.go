@@ -29,7 +29,7 @@ import (
 func createWithRole(t *testing.T, at *agent, name string, role catalog.Role) *identity.Source {
 	t.Helper()
 	source := must.Get(identity.NewSource())
-	request := &pb.CreateOperatorRequest{Name: name, Role: string(role), Follows: true}
+	request := &pb.CreateOperatorRequest{Name: name, Role: string(role)}
 	request.Csr = must.Get(source.Request(identity.OperatorID("test.example", name), nil, nil))
 	await.Until(t, 2*waitTimeout, "creating operator "+name, func() error {
 		answer, err := at.localOperator(t).CreateOperator(t.Context(), request)

@@ -61,7 +61,7 @@ func createOperator(t *testing.T, by pb.OperatorClient, name string) *identity.S
 	source := must.Get(identity.NewSource())
 	csr := must.Get(source.Request(identity.OperatorID("test.example", name), nil, nil))
 	await.Until(t, 2*waitTimeout, "creating operator "+name, func() error {
-		answer, err := by.CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: name, Role: "admin", Csr: csr, Follows: true})
+		answer, err := by.CreateOperator(t.Context(), &pb.CreateOperatorRequest{Name: name, Role: "admin", Csr: csr})
 		if err != nil {
 			return err
 		}

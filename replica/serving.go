@@ -51,7 +51,7 @@ const callWorkers = 96
 func (r *Replica) openServers() (err error) {
 	access := &rpc.Access{TrustDomain: r.info.TrustDomain, Region: r.info.Replica.Region, Role: r.members.OperatorRole,
 		Trusts: r.catalog.Trusts, Revoked: r.provenance.CheckPeer, Refused: r.refusals.Note,
-		RecordedProtocol: r.members.RecordedProtocol, Log: r.log}
+		Log: r.log}
 	intercept := grpc.ChainUnaryInterceptor(r.region.MarkStaleReads, hide.FromViewers(access.RequireRole))
 	options := []grpc.ServerOption{grpc.NumStreamWorkers(callWorkers), intercept, grpc.ChainStreamInterceptor(withClock(&r.running))}
 	options = append(options, r.queues.certificates.ServerOptions()...)

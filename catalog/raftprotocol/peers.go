@@ -4,8 +4,8 @@ import "fmt"
 
 // The oldest release that this build works with, and the highest protocol of that release.
 const (
-	OldestPeerRelease = "0.7.0"
-	OldestPeer        = Handover
+	OldestPeerRelease = "0.8.0"
+	OldestPeer        = KeptConnections
 )
 
 // CheckPeer returns the refusal of a peer whose highest protocol is below [OldestPeer]. It accepts 0, which means that the

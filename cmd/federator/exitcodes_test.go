@@ -56,19 +56,13 @@ func serveUnsure(t *testing.T, fake *fakeAgent) string {
 func TestExitCodeZeroMeansThatTheJobWasDone(t *testing.T) {
 	t.Parallel()
 	for command, want := range map[string]int{
-		"what-if":                                              exitProblems,
-		"what-if --strict":                                     exitProblems,
-		"what-if --strict=false":                               exitOK,
-		"drill plan --evacuate us-west":                        exitProblems,
-		"drill plan --evacuate us-west --strict=false":         exitOK,
-		"drill start --evacuate us-west --wait":                exitProblems,
-		"drill start --evacuate us-west --wait --strict=false": exitOK,
-		"drill schedule run tuesdays --wait":                   exitProblems,
-		"drill report -o json":                                 exitProblems,
-		"drill report -o json --strict=false":                  exitOK,
-		"evacuate us-west --for 10m":                           exitProblems, // shop/ledger stays
-		"evacuate us-west --for 10m --strict=false":            exitOK,
-		"mtls delete shop/web":                                 exitProblems,
+		"what-if":                               exitProblems,
+		"drill plan --evacuate us-west":         exitProblems,
+		"drill start --evacuate us-west --wait": exitProblems,
+		"drill schedule run tuesdays --wait":    exitProblems,
+		"drill report -o json":                  exitProblems,
+		"evacuate us-west --for 10m":            exitProblems, // shop/ledger stays
+		"mtls delete shop/web":                  exitProblems,
 	} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()

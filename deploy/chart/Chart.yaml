@@ -3,8 +3,8 @@ apiVersion: v2
 name: federator
 description: Service discovery, failover and SPIFFE identities across Kubernetes clusters
 type: application
-version: 0.8.0-dev
-appVersion: 0.8.0-dev
+version: 0.9.0-dev
+appVersion: 0.9.0-dev
 kubeVersion: ">=1.31.0-0"
 home: https://github.com/federator/federator
 keywords: [multi-cluster, service-discovery, failover, spiffe, xds]

@@ -350,3 +350,10 @@ func encodeNeeds(needs []Need) (out []*whatifpb.Need) {
 	}
 	return out
 }
+
+// markUnknown changes the verdict of a loss for which no harm was found, but which is not proven to be harmless.
+func markUnknown(loss *whatifpb.Loss) {
+	if loss.GetVerdict() == OK && (loss.GetUnknownCount() > 0 || loss.GetAlreadyDown()) {
+		loss.Verdict = Unknown
+	}
+}

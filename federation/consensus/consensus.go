@@ -91,12 +91,6 @@ func (r *Region) About() (about state.About) {
 	return about
 }
 
-// Understands reports whether every replica of this region supports a version of the Raft protocol.
-func (r *Region) Understands(protocol int) (ok bool) {
-	r.Read(func(s *state.State) { ok = s.CommonProtocol() >= protocol })
-	return ok
-}
-
 // Secrets returns the region's sealed secrets.
 func (r *Region) Secrets() (out []state.Secret) {
 	r.Read(func(s *state.State) { out = s.Secrets() })

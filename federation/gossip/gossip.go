@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/gossip/verdict"
 	"github.com/federator/federator/internal/wait"
 )
@@ -204,7 +203,6 @@ func (g *Gossip) locate(ctx context.Context, r catalog.Replica) target {
 	_, parseErr := netip.ParseAddrPort(r.GossipAddress)
 	return target{
 		NodeName: n, UDP: netip.AddrPortFrom(udp.Addr().Unmap(), udp.Port()), TCP: r.PeerAddress, Named: parseErr != nil,
-		TakesShortHeartbeats: r.MaxProtocol >= raftprotocol.SafeDefaults,
 	}
 }
 

@@ -234,9 +234,7 @@ func (o *observer) periodAt(now time.Duration) time.Duration {
 func (o *observer) dispatch(now time.Duration, wallNanos int64, p *peer) dispatch {
 	q, lost := p.send(now, wallNanos, o.nonce())
 	q.From = o.self
-	if p.TakesShortHeartbeats {
-		q.ReplySize = replySize(p.NodeName)
-	}
+	q.ReplySize = replySize(p.NodeName)
 	if p.Region == o.self.Region {
 		q.ReplySize = replyBase + o.summariesSize()
 	}

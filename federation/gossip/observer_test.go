@@ -52,7 +52,7 @@ func newSimNetwork(seed uint64, regions []string, replicas replicasEach) *simNet
 	var targets []target
 	for _, r := range regions {
 		for i := range replicas {
-			targets = append(targets, target{NodeName: NodeName{r, fmt.Sprintf("r%d", i)}, TakesShortHeartbeats: true})
+			targets = append(targets, target{NodeName: NodeName{r, fmt.Sprintf("r%d", i)}})
 		}
 	}
 	for _, t := range targets {

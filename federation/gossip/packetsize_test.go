@@ -69,15 +69,13 @@ func TestPacketsFitMinimumMTU(t *testing.T) {
 	}
 }
 
-// A request is as long as its reply, so that it amplifies nothing. Release 0.7 needs the length of the longest possible reply.
+// A request is as long as its reply, so that it amplifies nothing.
 func TestRequestIsPaddedToItsReply(t *testing.T) {
-	reply := encodeReply(heartbeatReply{From: someNode}, maxHeartbeat)
-	for takesShort, want := range map[bool]int{true: len(reply), false: replyBase} {
-		o := newObserver(NodeName{"us", "r0"}, verdict.Standard(), randomNonce)
-		o.setPeers(0, []target{{NodeName: someNode, TakesShortHeartbeats: takesShort}})
-		d, _ := o.beat(0, 0, someNode.Region)
-		if got := len(encodeRequest(d.request)); got != want {
-			t.Errorf("takes short heartbeats: %t: the request has %d bytes, want %d", takesShort, got, want)
-		}
+	want := len(encodeReply(heartbeatReply{From: someNode}, maxHeartbeat))
+	o := newObserver(NodeName{"us", "r0"}, verdict.Standard(), randomNonce)
+	o.setPeers(0, []target{{NodeName: someNode}})
+	d, _ := o.beat(0, 0, someNode.Region)
+	if got := len(encodeRequest(d.request)); got != want {
+		t.Errorf("the request has %d bytes, want %d", got, want)
 	}
 }

@@ -28,8 +28,6 @@ type target struct {
 	TCP string
 	// Named is true if the UDP address was resolved from a host name.
 	Named bool
-	// TakesShortHeartbeats is false for release 0.7, which drops a request that is shorter than replyBase.
-	TakesShortHeartbeats bool
 }
 
 // peer holds the heartbeat state of another replica. Points in time are durations on the local monotonic clock. An int64 clock

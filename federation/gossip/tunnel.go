@@ -263,7 +263,6 @@ func (g *Gossip) openTunnel(ctx context.Context, to target) error {
 	if err := writeFrame(conn, []byte(g.self.String())); err != nil {
 		return err
 	}
-	// An older release without tunnels closes the stream instead of answering.
 	if name, err := readFrame(conn); err != nil || string(name) != to.NodeName.String() || !g.isFrom(conn, to.NodeName) {
 		return errors.Join(err, fmt.Errorf("expected %s to answer, found %.64q", to.NodeName, name))
 	}

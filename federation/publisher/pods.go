@@ -43,7 +43,7 @@ func (sizes formerSizes) forgetExpired(now time.Time) {
 }
 
 // tellsStartingFromFailed reports whether the rules of this file apply to a source's set. They do not for a headless service,
-// because release 0.6 and older would give out the names of its pods whose health is unknown.
+// because DNS answers for the name of each of its pods whose health is unknown.
 func tellsStartingFromFailed(set *catalog.EndpointSet) bool {
 	return set.Source == setmerge.Kube && !set.Headless
 }

@@ -93,8 +93,8 @@ const (
 	Unprotected
 	// NoTarget means that a policy which restricts requests names a target that does not exist.
 	NoTarget
-	// OldDefault means that an object of an earlier release keeps an unsafe default.
-	OldDefault
+	// AnyAudience means that a policy admits the tokens that were issued for other applications.
+	AnyAudience
 )
 
 func (r *Report) add(effect Effect, format string, args ...any) {
@@ -246,9 +246,11 @@ func (r reporter) report(key Key) []Report {
 	if report.Reason == "" {
 		return nil
 	}
-	if key.Kind == EdgePolicy {
-		for _, admitted := range r.edgePolicies[key].OldDefaults {
-			report.add(OldDefault, "%s", admitted)
+	if key.Kind == EdgePolicy && r.edgePolicies[key].Spec.JWT != nil {
+		for i, provider := range r.edgePolicies[key].Spec.JWT.Providers {
+			if provider.AnyAudience {
+				report.add(AnyAudience, "jwt.providers[%d] has no audiences, so it admits the tokens of other applications", i)
+			}
 		}
 	}
 	return []Report{*report}

@@ -55,7 +55,7 @@ func Decode(origin traffic.Origin, data []byte) *traffic.Object {
 		*spec = Policy{TargetRefs: readable.TargetRefs}
 		policy.Invalid = "this release of federator cannot read the policy: " + err.Error()
 	}
-	policy.OldDefaults = spec.keepOldDefaults()
+	spec.keepOldDefaults()
 	return policy
 }
 

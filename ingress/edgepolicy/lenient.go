@@ -1,7 +1,5 @@
 package edgepolicy
 
-import "fmt"
-
 // Release 0.7 accepted any audience if a provider had none, and tokens without an expiry unless it said otherwise. Since then
 // no provider is stored without both choices: "federator apply" writes them out, and the CRD requires them. So a stored provider
 // that lacks one was written for 0.7, and keeps the meaning that it had.
@@ -21,23 +19,20 @@ func (p *Policy) writeOutDefaults() {
 	}
 }
 
-// keepOldDefaults gives the providers of a stored policy the explicit values of release 0.7, and says what those admit.
-func (p *Policy) keepOldDefaults() (admitted []string) {
+// keepOldDefaults gives the providers of a stored policy the explicit values of release 0.7.
+func (p *Policy) keepOldDefaults() {
 	if p.JWT == nil {
-		return nil
+		return
 	}
 	for i := range p.JWT.Providers {
 		provider := &p.JWT.Providers[i]
-		if len(provider.Audiences) == 0 && !provider.AnyAudience {
+		if len(provider.Audiences) == 0 {
 			provider.AnyAudience = true
-			admitted = append(admitted, fmt.Sprintf("jwt.providers[%d] has no audiences, so it admits the tokens of other applications", i))
 		}
 		if provider.RequireExpiration == nil {
 			provider.RequireExpiration = new(false)
-			admitted = append(admitted, fmt.Sprintf("jwt.providers[%d] has no requireExpiration, so it admits tokens that never expire", i))
 		}
 	}
-	return admitted
 }
 
 // printStored shows those values, so that applying the output changes nothing for clients.

@@ -29,8 +29,6 @@ type Resolved struct {
 	Invalid string
 	// Warnings describe the keys that are ignored, and doubtful settings.
 	Warnings []string
-	// OldDefaults is that of [traffic.Object].
-	OldDefaults []string
 	// BytesPerMatch is about what a proxy needs for each match that the policy covers.
 	BytesPerMatch int
 
@@ -43,7 +41,6 @@ type Resolved struct {
 func Resolve(o *traffic.Object, secrets SecretLookup) *Resolved {
 	spec, _ := o.Spec.(*Policy)
 	r := &Resolved{Origin: o.Origin, CreatedAt: o.CreatedAt, Spec: cmp.Or(spec, &Policy{}), Invalid: o.Invalid}
-	r.OldDefaults = o.OldDefaults
 	if r.Invalid != "" {
 		return r
 	}

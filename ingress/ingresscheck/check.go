@@ -44,8 +44,7 @@ var (
 		"A route may be public by mistake: the target of an edge policy does not exist, or another rule [takes its "+
 			"requests](objects.md#overlaps-with-protected-rules).")
 	codeJWTLenient = problem.Declare("jwt-lenient", problem.Warning, "JWT policy admits too many tokens",
-		"An EdgePolicy from release 0.7 or earlier still admits [the tokens of other applications, or tokens that never "+
-			"expire](../ingress/set-up.md#require-a-jwt).")
+		"An EdgePolicy admits [the tokens of other applications](../ingress/set-up.md#require-a-jwt), because a provider has `anyAudience`.")
 )
 
 // Name is that of the examination.
@@ -201,11 +200,10 @@ func problemFor(kind traffic.Kind, effect compile.Effect) (p feature.Problem) {
 		p.Code = codeIngressShadowed
 		p.Expected = "all of it takes effect"
 		p.Action = "remove the part that has no effect, or make it more specific"
-	case compile.OldDefault:
+	case compile.AnyAudience:
 		p.Code = codeJWTLenient
-		p.Expected = "each provider says which audiences it accepts, and whether tokens must expire"
-		p.Action = "set audiences and requireExpiration: true; to keep admitting such tokens, " +
-			"set anyAudience: true or requireExpiration: false"
+		p.Expected = "each provider names the audiences that it accepts"
+		p.Action = "replace anyAudience by audiences, unless the issuer serves only this application"
 	case compile.Unprotected, compile.NoTarget:
 		p.Code = codeIngressUnprotected
 		p.Expected = "edge policies protect the requests that they were written for"

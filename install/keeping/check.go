@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,7 +19,7 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-var codeNotKept = problem.DeclareForCluster("name-not-kept", problem.Error|problem.Warning, "Service does not keep its name",
+var codeNotKept = problem.DeclareForCluster("name-not-kept", problem.Warning, "Service does not keep its name",
 	"A Service's name is not [kept](services.md#kept-names) as its ServiceExport asks, or has nowhere to fail over to.")
 
 var codeHeld = problem.DeclareForCluster("name-held", problem.Error, "Service does not follow its pods",
@@ -32,10 +31,6 @@ var codeSharesData = problem.DeclareForCluster("kept-name-has-data", problem.War
 
 // unprocessed explains an export without the condition.
 const unprocessed = "the ServiceExport is not valid, or no replica has processed it"
-
-// oldSelector is what replicas of release 0.7 ask for as soon as a Service has been prepared for the upgrade. A user who followed
-// that advice would take the Service's pods away.
-const oldSelector = "federator.dev/endpoints: managed"
 
 // askingExports returns the cluster's ServiceExports that ask to keep a name.
 func askingExports(ctx context.Context, c *laptop.Cluster, namespace string) ([]mcsv1beta1.ServiceExport, error) {
@@ -134,16 +129,8 @@ func (all requests) Examine(facts *installed.Facts) []feature.Examination {
 			continue
 		}
 		reported++
-		severity := feature.Warning
-		if found != nil && found.Reason == keptname.ReasonEndpointsFrom {
-			severity = feature.Error
-		}
 		action := "see " + facts.In(x.Namespace).KubectlInNamespace("describe serviceexport "+x.Name)
-		if strings.Contains(why, oldSelector) {
-			why = "the replicas of release 0.7 only let it overflow, so drills and evacuations do not move its calls"
-			action = "keep the Service's own selector, and upgrade the replicas of this region"
-		}
-		e.Note(severity, codeNotKept,
+		e.Note(feature.Warning, codeNotKept,
 			fmt.Sprintf("the name of Service %s/%s to be kept in the form %.20q", x.Namespace, x.Name, x.Annotations[keptname.Annotation]),
 			why, action)
 	}

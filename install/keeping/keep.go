@@ -76,7 +76,7 @@ func Set(
 		case found != nil && want.Asked() && strings.Contains(found.Message, want.Message): // also if the name cannot fail over yet
 			return want.Form, found.Message, nil
 		case !wait.For(ctx, pollInterval):
-			why := "no replica has reported on it; the replicas must run release 0.7.0 or later"
+			why := "no replica has reported on it"
 			if found != nil {
 				why = found.Message
 			}

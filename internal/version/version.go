@@ -8,7 +8,7 @@ import (
 )
 
 // Release is the version of this source tree. It ends in "-dev" between releases.
-const Release = "0.8.0-dev"
+const Release = "0.9.0-dev"
 
 // commit is set by "make build" and by the image builder, with the linker's -X flag. It is a Git
 // commit hash, followed by "-dirty" if the work tree had uncommitted changes. The Go toolchain

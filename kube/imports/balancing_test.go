@@ -54,7 +54,7 @@ func TestBalancingLanesAreListedOnlyWhereTheGatewayChoosesAsTheResolutionDoes(t 
 			n.setGateways("192.0.2.1")
 		}, targetCounts{toAllPods: 4, {Local: true}: 4}},
 		"the proxy supports one target port": {func(_ *testing.T, n *networked) { n.in.onePort = true }, targetCounts{toAllPods: 2}},
-		"a replica of the remote region is of release 0.7.0": {func(_ *testing.T, n *networked) {
+		"the remote gateways do not support it": {func(_ *testing.T, n *networked) {
 			n.change(func(t *catalog.Topology) { t.Pools["us-east"].Balances = false })
 		}, targetCounts{toOnePod: 8}},
 		"the Service has session affinity": {func(_ *testing.T, n *networked) {

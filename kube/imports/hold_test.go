@@ -102,19 +102,16 @@ func TestHeldNameYieldsUntilTheCallsMayReturn(t *testing.T) {
 
 func TestNameIsHeldOnlyIfItsOwnPodsLoseCalls(t *testing.T) {
 	for name, c := range map[string]struct {
-		scope       catalog.Scope
-		hasOldPeers bool
-		want        bool
+		scope catalog.Scope
+		want  bool
 	}{
 		"its zone is evacuated":       {scope: catalog.Scope{Region: "us-west", Zone: "b"}, want: true},
 		"another zone is evacuated":   {scope: catalog.Scope{Region: "us-west", Zone: "c"}},
 		"another region is evacuated": {scope: catalog.Scope{Region: "us-east"}},
-		"an upgrade is in progress":   {scope: catalog.Scope{Region: "us-west"}, hasOldPeers: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newImportingCluster(t)
 			s.setKept(t, catalog.KeptFull, keptAtHome(healthy(2), inZone("b"), healthy(2)), keptAbroad())
-			s.in.kept.mayHold = !c.hasOldPeers
 			s.evacuate(c.scope)
 			s.settleSlowly(t)
 			s.expectHeld(t, c.want)

@@ -33,8 +33,8 @@ type keptFacts struct {
 	// podsService is the [keptname.PodsService] or nil, and podSlices are its slices.
 	podsService *corev1.Service
 	podSlices   []*discoveryv1.EndpointSlice
-	// mayHold is [Config.MayHold]. onDeadNodes is true if Kubernetes lists pods whose nodes do not answer.
-	mayHold, onDeadNodes bool
+	// onDeadNodes is true if Kubernetes lists pods whose nodes do not answer.
+	onDeadNodes bool
 	// listsOwnPods is true, in the copy with which the slices are planned, if those must lead to the own pods too.
 	listsOwnPods bool
 	// pods has the entries of Kubernetes for the local pods that may be listed.
@@ -69,14 +69,14 @@ func (in *Input) planKeptName() *planner {
 	own.forKeptName = true
 	own.Facts.Service, own.Facts.Slices, own.meshCopies = k.service, k.slices, nil
 	p := &planner{Input: &own, Plan: Plan{Urgency: Rest}}
-	if in.Facts.Unread || !in.Facts.Namespace || k.Reason == keptname.ReasonEndpointsFrom { // the last has no other endpoints
+	if in.Facts.Unread || !in.Facts.Namespace {
 		return p
 	}
 	accepted := k.Form != "" && in.publishedForm() != ""
 	if accepted {
 		own.Service = withPortsOf(in.Service, k.service)
 	}
-	wantsHold := accepted && k.mayHold && k.Form.Asked() == catalog.KeptFull && keptname.SelectsPods(k.service) && own.callsLeave()
+	wantsHold := accepted && k.Form.Asked() == catalog.KeptFull && keptname.SelectsPods(k.service) && own.callsLeave()
 	holds := k.holds(wantsHold)
 	own.kept.listsOwnPods = holds || k.Form == catalog.KeptFull && !keptname.SelectsPods(k.service)
 	switch {
@@ -182,7 +182,7 @@ func (in *Input) keptCondition() metav1.Condition {
 		return condition(keptname.Condition, false, ReasonExportRefused, "the name leads only to this cluster: "+in.Verdict.Refused)
 	case in.publishedForm() != k.Form:
 		return condition(keptname.Condition, false, string(mcsv1beta1.ServiceExportReasonPending),
-			fmt.Sprintf("the region has not stored the form %s yet; all its replicas must run release 0.7.0 or later", k.Form))
+			fmt.Sprintf("the region has not stored the form %s yet", k.Form))
 	}
 	if why := in.whyNoFailover(); why != "" {
 		return condition(keptname.Condition, false, keptname.ReasonNoFailover, "the name cannot fail over yet, because "+why+"; once it can, "+k.Message)

@@ -25,7 +25,7 @@ func (s *store) keep(form catalog.KeptName, own catalog.Backend) {
 	if k.service == nil {
 		k.service = service
 	}
-	k.pods, k.mayHold = map[netip.Addr]*discoveryv1.Endpoint{}, true
+	k.pods = map[netip.Addr]*discoveryv1.Endpoint{}
 	s.selected = &discoveryv1.EndpointSlice{}
 	s.selected.Labels = map[string]string{discoveryv1.LabelManagedBy: "endpointslice-controller.k8s.io"}
 	for i, e := range own.Set.Endpoints {

@@ -50,7 +50,6 @@ func (w *Writer) readKeptName(in *Input) {
 	if k.Form.Asked() != catalog.KeptFull && k.podsService == nil {
 		return
 	}
-	k.mayHold = w.cfg.MayHold == nil || w.cfg.MayHold()
 	k.onDeadNodes = w.cfg.DeadNodes.Withdraws(in.Name)
 	k.pods = map[netip.Addr]*discoveryv1.Endpoint{}
 	w.own.addPods(k.pods, in.Name)

@@ -19,7 +19,7 @@ var udp = catalog.Port{Name: "dns", Protocol: catalog.UDP, Number: 53}
 type networked struct {
 	*store
 	lanes map[catalog.LaneTarget]uint16
-	// balancers is the number of balancing lanes for each port. With 0, the gateways are those of release 0.7.0.
+	// balancers is the number of balancing lanes for each port. With 0, the gateways do not support them.
 	balancers int
 }
 

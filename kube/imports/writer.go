@@ -57,8 +57,6 @@ type Config struct {
 	// May reports whether this replica may write for its cluster. While it may not, it releases
 	// the Lease and does not compete for it. nil means true.
 	May func() bool
-	// MayHold reports whether all replicas would keep exporting the pods of a name that is held. nil means true.
-	MayHold func() bool
 	// DeadNodes may be nil.
 	DeadNodes *deadnodes.Watcher
 	// Verdict returns [Input.Verdict] for a service, or nil if the service has no ServiceExport.

@@ -8,18 +8,14 @@
 package keptname
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/brief"
 )
 
 const (
@@ -35,13 +31,12 @@ const (
 
 // The reasons of [Condition]. It is true for the first two.
 const (
-	ReasonOverflow      = "Overflow"
-	ReasonFull          = "Full"
-	ReasonInvalid       = "InvalidAnnotation"
-	ReasonUnsupported   = "UnsupportedService"
-	ReasonKeyRemoved    = "KeyRemoved"
-	ReasonNoFailover    = "NoFailover"
-	ReasonEndpointsFrom = "EndpointsFrom"
+	ReasonOverflow    = "Overflow"
+	ReasonFull        = "Full"
+	ReasonInvalid     = "InvalidAnnotation"
+	ReasonUnsupported = "UnsupportedService"
+	ReasonKeyRemoved  = "KeyRemoved"
+	ReasonNoFailover  = "NoFailover"
 )
 
 // Decision says what happens to the name of one Service. It is zero if the export does not ask to keep the name.
@@ -95,8 +90,6 @@ func Decide(annotations map[string]string, service, pods *corev1.Service, own []
 func refusal(form catalog.KeptName, service *corev1.Service) (reason, message string) {
 	spec := &service.Spec
 	switch {
-	case borrowsPods(service):
-		return ReasonEndpointsFrom, "the name no longer follows its pods, because " + endpointsFromRemoved
 	case form != catalog.KeptOverflow && form != catalog.KeptFull:
 		return ReasonInvalid, fmt.Sprintf("the annotation %s is %.40q; set it to %s or %s", Annotation, form, catalog.KeptOverflow, catalog.KeptFull)
 	case service.Namespace == metav1.NamespaceDefault && service.Name == "kubernetes":
@@ -128,33 +121,3 @@ func outsideNote(service *corev1.Service) string {
 
 // Wrote reports whether federator wrote a slice for a kept name.
 func Wrote(s *discoveryv1.EndpointSlice) bool { return s.Labels[Label] != "" }
-
-const endpointsFromRemoved = "the annotation federator.dev/endpoints-from is no longer supported; " +
-	"give the Service the selector of the Service that the annotation names, and then delete the annotation and that other Service"
-
-// borrowsPods reports whether a Service is in the full form of release 0.7, in which another Service selected its pods.
-func borrowsPods(s *corev1.Service) bool {
-	selectsNothing := len(s.Spec.Selector) == 0 || s.Spec.Selector["federator.dev/endpoints"] != ""
-	return selectsNothing && s.Annotations["federator.dev/endpoints-from"] != ""
-}
-
-// ErrBorrowsPods is the error of [CheckUpgrade] if it has found such Services.
-var ErrBorrowsPods = errors.New("the upgrade is stopped, because these Services would lose their pods")
-
-// CheckUpgrade returns an error if some Services would lose their pods with this release.
-func CheckUpgrade(ctx context.Context, core kubernetes.Interface) error {
-	list, err := core.CoreV1().Services("").List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return fmt.Errorf("list the Services: %w", err)
-	}
-	var names []string
-	for _, s := range list.Items {
-		if borrowsPods(&s) {
-			names = append(names, s.Namespace+"/"+s.Name)
-		}
-	}
-	if len(names) > 0 {
-		return fmt.Errorf("%w: %s; %s", ErrBorrowsPods, brief.List(names, 10), endpointsFromRemoved)
-	}
-	return nil
-}

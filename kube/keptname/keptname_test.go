@@ -17,7 +17,6 @@ func TestDecide(t *testing.T) {
 	const (
 		selecting = "spec: {selector: {app: web}}"
 		held      = "spec: {selector: {app: web, federator.dev/held: 'true'}}"
-		borrowing = "metadata: {name: web, annotations: {federator.dev/endpoints-from: web-pods}}\n"
 		listed    = "endpoints: [{addresses: [10.0.0.1]}]\n"
 	)
 	for name, c := range map[string]struct {
@@ -40,12 +39,7 @@ func TestDecide(t *testing.T) {
 			value: "full", service: "spec: {}", slice: listed + "metadata: {labels: {federator.dev/kept-name: 'true'}}",
 			want: Decision{catalog.KeptFull, ReasonFull, ""},
 		},
-		"the full form of release 0.7": {
-			value: "full", service: borrowing + "spec: {selector: {federator.dev/endpoints: managed}}",
-			want: Decision{"", ReasonEndpointsFrom, "give the Service the selector"},
-		},
-		"that form, with its selector back": {value: "full", service: borrowing + selecting, want: Decision{catalog.KeptFull, ReasonFull, ""}},
-		"a misspelled form":                 {value: "true", service: selecting, want: Decision{"", ReasonInvalid, "overflow or full"}},
+		"a misspelled form": {value: "true", service: selecting, want: Decision{"", ReasonInvalid, "overflow or full"}},
 		"the API server": {
 			value: "overflow", service: "metadata: {namespace: default, name: kubernetes}", want: Decision{"", ReasonUnsupported, "API server"},
 		},

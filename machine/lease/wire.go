@@ -60,8 +60,6 @@ type Report struct {
 	Owner   string   `json:"owner,omitempty"`
 	// Replicas are the peer addresses of the region. They are sent in the first report, and when they change.
 	Replicas []string `json:"replicas,omitempty"`
-	// Watching confirms [Hello.Watch]. A client of 0.7.0 stops watching without it.
-	Watching bool `json:"watching,omitempty"`
 	// TTL is that of the replica's DNS answers.
 	TTL time.Duration `json:"ttl,omitempty"`
 	// RenewIn is when the client should renew next. Renewals that arrive together wake the replica only once.

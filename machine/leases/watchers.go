@@ -48,7 +48,7 @@ func (k *Keeper) serveWatcher(s *session) {
 		w.replicas = k.addresses(k.Self.Cluster)
 	}
 	w.sessions[s] = true
-	s.send(lease.Report{Watching: true, Replicas: w.replicas})
+	s.send(lease.Report{Replicas: w.replicas})
 	w.mu.Unlock()
 	wait.Wake(w.arrived)
 	_ = s.conn.SetReadDeadline(time.Now().Add(maxWatch)) // the read fails too

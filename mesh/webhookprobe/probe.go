@@ -102,7 +102,7 @@ func (p Probe) awaitPod(ctx context.Context, name string) error {
 		case laptop.Ready(pod):
 			return nil
 		case pod.Status.Phase == corev1.PodFailed:
-			return fmt.Errorf("the test pod has failed, as it does if %s is of an earlier release", pod.Spec.Containers[0].Image)
+			return fmt.Errorf("the test pod with the image %s has failed", pod.Spec.Containers[0].Image)
 		case slices.ContainsFunc(pod.Status.ContainerStatuses, cannotPull):
 			return fmt.Errorf("the test pod cannot pull the image %s", pod.Spec.Containers[0].Image)
 		case installed.PodProblem(p.Target, pod) != "":

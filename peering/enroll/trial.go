@@ -32,9 +32,6 @@ const (
 	// trialTimeout is how long an address may take to answer.
 	trialTimeout = 3 * time.Second
 	trialEvery   = 300 * time.Millisecond // how long each UDP packet waits for its echo
-	// seesUDP is sent after the nonce over TCP. It announces that the joiner itself detects
-	// whether UDP arrives, and can tell which direction is blocked. Release 0.7.0 reads it.
-	seesUDP = 1
 )
 
 // ListenForTrial listens at HOST:PORT of this machine for TCP and UDP, until the trial
@@ -63,7 +60,7 @@ func (t *Trial) greet() {
 			return
 		}
 		_ = c.SetDeadline(time.Now().Add(trialTimeout))
-		_, err = c.Write(append(t.nonce[:], seesUDP))
+		_, err = c.Write(t.nonce[:])
 		t.overTCP.Store(t.overTCP.Load() || err == nil)
 		_ = c.Close()
 	}

@@ -43,13 +43,3 @@ func (m *Members) Behind(protocol int) (behind []string) {
 	slices.Sort(behind)
 	return slices.Compact(behind)
 }
-
-// RecordedProtocol returns the highest Raft protocol in a replica's record, or 0 if the replica is not known.
-func (m *Members) RecordedProtocol(region, name string) (highest int) {
-	for _, r := range m.Of(region) { // a restored replica can be listed twice
-		if r.Name == name {
-			highest = max(highest, r.MaxProtocol)
-		}
-	}
-	return highest
-}

@@ -34,9 +34,7 @@ type Access struct {
 	Revoked func(p Peer, method string) error
 	// Refused is called for each request for a certificate that is refused. It must not block, and may be nil.
 	Refused func(actor, origin, call, reason string)
-	// RecordedProtocol returns the highest Raft protocol in a replica's record, or 0 if that is not known. It may be nil.
-	RecordedProtocol func(region, name string) int
-	Log              *slog.Logger
+	Log     *slog.Logger
 
 	oldReplicaLogs sync.Map // limits the log of refusals, with a *rate.Sometimes for each identity.ID
 }

@@ -21,22 +21,19 @@ const ReasonIncompatible = "INCOMPATIBLE"
 // userAgentPrefix is followed by the highest Raft protocol of the client.
 const userAgentPrefix = "federator-protocol/"
 
+// lastUnstated is the highest protocol of the releases whose user agent states none.
+const lastUnstated = raftprotocol.Handover
+
 // checkRelease refuses the calls of a replica that is too old.
 //
-// A caller states its protocol in its user agent. Release 0.7.0 and earlier do not, so their record decides. The record of an
-// upgraded replica is outdated until Raft has stored the new one and replication has delivered it, and both must therefore
-// continue: a sibling keeps the calls by which it takes part in Raft, and this replica keeps importing from an old region. The
-// state machine refuses every command that a registered sibling could not read.
+// A sibling keeps the calls by which it takes part in Raft and updates its record. By that record, the state machine refuses every
+// command that the sibling could not read.
 func (a *Access) checkRelease(ctx context.Context, caller identity.ID, method string) error {
 	switch method {
 	case pb.Siblings_Propose_FullMethodName, pb.Siblings_ReadIndex_FullMethodName, pb.Siblings_Announce_FullMethodName:
 		return nil
 	}
-	highest := statedProtocol(ctx)
-	if highest == 0 && a.RecordedProtocol != nil {
-		highest = a.RecordedProtocol(caller.Region, caller.Name)
-	}
-	err := raftprotocol.CheckPeer("replica "+caller.Region+"/"+caller.Name, highest)
+	err := raftprotocol.CheckPeer("replica "+caller.Region+"/"+caller.Name, statedProtocol(ctx))
 	if err == nil {
 		return nil
 	}
@@ -45,14 +42,15 @@ func (a *Access) checkRelease(ctx context.Context, caller identity.ID, method st
 	return Error(codes.FailedPrecondition, ReasonIncompatible, err.Error())
 }
 
-// statedProtocol returns the protocol in the caller's user agent, or 0.
+// statedProtocol returns the protocol in the caller's user agent, or [lastUnstated].
 func statedProtocol(ctx context.Context) int {
 	for _, agent := range metadata.ValueFromIncomingContext(ctx, "user-agent") {
 		product, _, _ := strings.Cut(agent, " ")
 		if number, isStated := strings.CutPrefix(product, userAgentPrefix); isStated {
-			protocol, _ := strconv.Atoi(number) // an invalid number states nothing
-			return protocol
+			if protocol, _ := strconv.Atoi(number); protocol > 0 { // an invalid number states nothing
+				return protocol
+			}
 		}
 	}
-	return 0
+	return lastUnstated
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -13,22 +14,21 @@ import (
 )
 
 func TestCheckRelease(t *testing.T) {
-	const tooOld, watch = raftprotocol.OldestPeer - 1, pb.Replication_Watch_FullMethodName
+	const watch = pb.Replication_Watch_FullMethodName
+	stating := func(protocol int) string { return fmt.Sprintf("federator-protocol/%d grpc-go/1.85.0", protocol) }
 	for name, c := range map[string]struct {
 		userAgent, method string
-		recorded          int
 		isRefused         bool
 	}{
-		"an old record":                     {userAgent: "grpc-go/1.85.0", method: watch, recorded: tooOld, isRefused: true},
-		"the record of the oldest peer":     {userAgent: "grpc-go/1.85.0", method: watch, recorded: raftprotocol.OldestPeer},
-		"no record":                         {userAgent: "grpc-go/1.85.0", method: watch},
-		"an upgrade that is not on record":  {userAgent: "federator-protocol/20 grpc-go/1.85.0", method: watch, recorded: tooOld},
-		"a downgrade that is not on record": {userAgent: "federator-protocol/19", method: watch, recorded: 20, isRefused: true},
-		"an invalid number":                 {userAgent: "federator-protocol/x", method: watch, recorded: tooOld, isRefused: true},
-		"the call that updates the record":  {method: pb.Siblings_Propose_FullMethodName, recorded: tooOld},
+		"the oldest peer":                  {userAgent: stating(raftprotocol.OldestPeer), method: watch},
+		"a later release":                  {userAgent: stating(raftprotocol.Newest + 1), method: watch},
+		"an older protocol":                {userAgent: stating(raftprotocol.OldestPeer - 1), method: watch, isRefused: true},
+		"no protocol":                      {userAgent: "grpc-go/1.85.0", method: watch, isRefused: true},
+		"an invalid number":                {userAgent: "federator-protocol/x", method: watch, isRefused: true},
+		"the call that updates the record": {method: pb.Siblings_Propose_FullMethodName},
 	} {
 		var log strings.Builder
-		access := &Access{RecordedProtocol: func(string, string) int { return c.recorded }, Log: slog.New(slog.NewTextHandler(&log, nil))}
+		access := &Access{Log: slog.New(slog.NewTextHandler(&log, nil))}
 		ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs("user-agent", c.userAgent))
 		for range 2 {
 			err := access.checkRelease(ctx, identity.ID{Region: "east", Name: "a"}, c.method)

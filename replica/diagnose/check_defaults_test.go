@@ -3,7 +3,6 @@ package diagnose
 import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/defaults"
-	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/replica/policycheck"
@@ -84,17 +83,5 @@ var _ = registerCases(
 		},
 		want:     []finding{{Severity: "error", Code: "mtls-identities-missing", Subject: "service shop/legacy"}},
 		wantText: "identities",
-	},
-	problemCase{
-		name: "a replica of another region ignores a default",
-		setup: func(v *View) {
-			v.Objects = append(v.Objects, &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "federationpolicy", Name: "all"}})
-			v.member("eu-central-0").Replica.MaxProtocol = raftprotocol.Defaults - 1
-		},
-		want: []finding{
-			{Severity: "error", Code: "replica-too-old", Subject: "replica eu-central/eu-central-0"},
-			{Severity: "error", Code: "route-old-replica", Subject: "replica eu-central/eu-central-0"},
-		},
-		wantText: "federationpolicy/all",
 	},
 )

@@ -119,8 +119,8 @@ var _ = registerCases(
 		wantText: "targetRefs",
 	},
 	problemCase{
-		name:     "an edge policy keeps the defaults of release 0.7",
-		setup:    withIngressFinding(compile.EdgePolicy, "", compile.OldDefault),
+		name:     "an edge policy admits any audience",
+		setup:    withIngressFinding(compile.EdgePolicy, "", compile.AnyAudience),
 		want:     []finding{{Severity: "warning", Code: "jwt-lenient", Subject: "edgepolicy/shop/a"}},
 		wantText: "anyAudience",
 	},

@@ -3,10 +3,8 @@ package diagnose
 import (
 	"encoding/json"
 
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // withStatus adds the status of an object named shop/canary, which is accepted until edit changes that.
@@ -129,17 +127,5 @@ var _ = registerCases(
 		}),
 		want:     []finding{{Severity: "warning", Code: "access-policy-ineffective", Subject: "accesspolicy/shop/deny"}},
 		wantText: "plaintext",
-	},
-	problemCase{
-		name: "a replica of another region ignores routes",
-		setup: func(v *View) {
-			v.Objects = append(v.Objects, &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: "httproute", Name: "shop/canary"}})
-			v.member("eu-central-0").Replica.MaxProtocol = raftprotocol.Traffic - 1
-		},
-		want: []finding{
-			{Severity: "error", Code: "replica-too-old", Subject: "replica eu-central/eu-central-0"},
-			{Severity: "error", Code: "route-old-replica", Subject: "replica eu-central/eu-central-0"},
-		},
-		wantText: "upgrade it",
 	},
 )

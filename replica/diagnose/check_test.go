@@ -465,7 +465,7 @@ func clockCases() []problemCase {
 		name:     "a replica is too old",
 		setup:    func(v *View) { v.member("eu-central-0").MaxProtocol = raftprotocol.OldestPeer - 1 },
 		want:     []finding{{Severity: "error", Code: "replica-too-old", Subject: "replica eu-central/eu-central-0"}},
-		wantText: "upgrade it to 0.7.0 first",
+		wantText: "upgrade it to " + raftprotocol.OldestPeerRelease + " first",
 	}, {
 		name: "a replica holds the protocol back",
 		setup: func(v *View) {

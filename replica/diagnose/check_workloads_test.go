@@ -30,9 +30,7 @@ func withServerCertificate(verdict policycheck.Verdict) func(*View) {
 }
 
 func withOOMKill(ago time.Duration) func(*View) {
-	return withSnapshot(xdsclients.Bootstraps{
-		Killed: []xdsclients.KilledSidecar{{Identity: webID, Node: "m", Address: machine, At: noon.Add(-ago)}},
-	})
+	return withSnapshot(xdsclients.KilledSidecars{{Identity: webID, Node: "m", Address: machine, At: noon.Add(-ago)}})
 }
 
 func withOverloadReport(ago time.Duration) func(*View) {
@@ -81,11 +79,6 @@ var _ = registerCases([]problemCase{{
 	setup:    withSnapshot(xdsclients.Certificates{Distrusting: []xdsclients.Distrusting{{Address: machine, Identity: webID}}}),
 	want:     []finding{{Severity: "error", Code: "xds-root-untrusted", Subject: "xDS client at 10.0.0.7"}},
 	wantText: webID,
-}, {
-	name:     "an Envoy has an old bootstrap",
-	setup:    withSnapshot(xdsclients.Bootstraps{Refused: []xdsclients.RefusedEnvoy{{Identity: webID, Address: machine}}}),
-	want:     []finding{{Severity: "error", Code: "bootstrap-refused", Subject: "workload " + webID + " at 10.0.0.7"}},
-	wantText: "upgrade to 0.7.0 first",
 }, {
 	name:  "a sidecar was killed",
 	setup: withOOMKill(time.Minute),

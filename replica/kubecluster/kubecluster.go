@@ -5,7 +5,6 @@ package kubecluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -23,7 +22,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kubenames"
-	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/failover/rollout/rolloutrun"
@@ -39,7 +37,6 @@ import (
 	"github.com/federator/federator/kube/deadnodes"
 	kubeexports "github.com/federator/federator/kube/exports"
 	kubeimports "github.com/federator/federator/kube/imports"
-	"github.com/federator/federator/kube/keptname"
 	"github.com/federator/federator/kube/podsigner"
 	"github.com/federator/federator/kube/podzones"
 	"github.com/federator/federator/kube/withheld"
@@ -143,9 +140,6 @@ func Open(c Config) (*Cluster, error) {
 	if err := k.API.Register(c.Metrics); err != nil {
 		return nil, err
 	}
-	if err := k.checkUpgrade(); err != nil {
-		return nil, err
-	}
 	exports := kubeexports.Options{
 		Cluster: k.API, Link: k.API, Name: k.self.Cluster, Published: k, AwaitBackends: true, Log: log, Metrics: c.Metrics,
 		Builtin:   catalog.ServiceName{Namespace: c.Namespace, Name: gateway.Account}, // exported without a ServiceExport
@@ -184,7 +178,6 @@ func Open(c Config) (*Cluster, error) {
 		Removed: func(region string) bool { return c.Members.Removed(region, 0) }, // epoch 0 matches any removal
 		Zones:   k.countedZones,
 		May:     c.Region.MayWrite,
-		MayHold: func() bool { return c.Region.Understands(raftprotocol.KeptConnections) },
 		Settled: func() bool { // whether the inputs of the first imports are known
 			return k.podsRead.Load() && k.countedZones() != nil && latenciesKnown(c.Catalog.Conditions(), c.Members.Others()) && c.PathsKnown()
 		},
@@ -326,24 +319,6 @@ func (k *Cluster) writeImports(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return err
 	}
-	return nil
-}
-
-// checkUpgrade fails if this release would leave names without their pods. A replica that does not start stops the rollout, so the
-// earlier release goes on. The check is passed only once, so that no annotation can keep a replica from restarting later.
-func (k *Cluster) checkUpgrade() error {
-	passed := k.FoundationFile + ".names"
-	if _, err := os.Stat(passed); err == nil {
-		return nil
-	}
-	if k.previousFoundation != "" {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := keptname.CheckUpgrade(ctx, k.API.Core); errors.Is(err, keptname.ErrBorrowsPods) {
-			return err
-		}
-	}
-	_ = files.Replace(passed, nil, 0o600) // without the file, the next start checks again
 	return nil
 }
 

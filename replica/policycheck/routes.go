@@ -11,7 +11,6 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
-	"github.com/federator/federator/peering/token"
 )
 
 var (
@@ -31,8 +30,6 @@ var (
 		problem.HurtsAsError)
 	codeAccessPolicyIneffective = problem.Declare("access-policy-ineffective", problem.Error|problem.Warning, "Part of an access policy has no effect",
 		"A part of an AccessPolicy or of a cluster's MTLSPolicy does not do what it seems to.")
-	codeRouteOldReplica = problem.Declare("route-old-replica", problem.Error, "Old replica ignores routes and policies",
-		"A replica runs a release that ignores routes, access policies or defaults.")
 )
 
 // checkRoutes reports the routes and policies that do not take effect as they were written.
@@ -49,7 +46,7 @@ func (s *Snapshot) checkRoutes(facts *feature.Facts) []feature.Problem {
 	}
 	// An object may name one service several times, once for each port.
 	out = slices.CompactFunc(out, feature.Problem.SameAs)
-	return slices.Concat(out, s.accessProblems(facts.Cluster), callerLimitsWithoutMTLS(facts), replicasWithoutRoutes(facts))
+	return slices.Concat(out, s.accessProblems(facts.Cluster), callerLimitsWithoutMTLS(facts))
 }
 
 // limitsRate reports whether a stored TrafficPolicy has rate limits.
@@ -135,29 +132,6 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 	if found != "" {
 		add(codeRouteWithoutBackend, "every backend can be used", found,
 			"export the backend, or correct the route's backendRefs")
-	}
-	return out
-}
-
-// replicasWithoutRoutes finds older replicas that joined, or came back, after the first route was written.
-func replicasWithoutRoutes(facts *feature.Facts) (out []feature.Problem) {
-	var newest *catalog.Object
-	var protocol int
-	for _, o := range facts.Objects {
-		if p := o.Kind.ProtocolFor(o.Spec); !o.Deleted && p > protocol && o.Kind != token.KindMachine { // only its own region reads a token
-			newest, protocol = o, p
-		}
-	}
-	for _, r := range facts.Replicas {
-		if r.MaxProtocol > 0 && r.MaxProtocol < protocol {
-			out = append(out, feature.Problem{
-				Severity: feature.Error, Code: codeRouteOldReplica, Subject: "replica " + r.Region + "/" + r.Name,
-				Expected: fmt.Sprintf("it supports protocol %d, which %s requires", protocol, newest.ObjectKey),
-				Found: fmt.Sprintf("it supports only protocols up to %d, so it ignores that object, "+
-					"or denies every request to the services of such an access policy", r.MaxProtocol),
-				Action:  "upgrade it; until then, routes and policies can be deleted but not changed",
-				Affects: feature.OfRegion(r.Region)})
-		}
 	}
 	return out
 }

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
@@ -166,7 +165,7 @@ func analyses(a *agent, parameters []byte) (source, error) {
 		defer cancel()
 		var analysis *whatifpb.Analysis
 		err := a.use(ctx, func(conn Conn) (err error) {
-			analysis, err = whatif.Ask(ctx, conn, request)
+			analysis, err = whatifpb.NewWhatIfClient(conn).Analyze(ctx, request)
 			return err
 		})
 		if err != nil {

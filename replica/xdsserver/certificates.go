@@ -114,11 +114,11 @@ func (p *Port) Feature() feature.Feature {
 type lazySnapshot struct{ server *Port }
 
 func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
-	bootstraps := xdsclients.Bootstraps{Refused: l.server.refusedBootstraps(time.Now()), Killed: l.server.killedSidecars()}
+	killed := xdsclients.KilledSidecars(l.server.killedSidecars())
 	lost := xdsclients.LostSidecars(l.server.Sidecars.Lost())
 	return slices.Concat(
 		l.server.certificates.current(time.Now()).Examine(facts),
-		bootstraps.Examine(facts),
+		killed.Examine(facts),
 		lost.Examine(facts),
 		l.server.OverloadedEnvoys.Examine(facts),
 		l.server.SkippedProcessors.Examine(facts),

@@ -144,9 +144,6 @@ func (c *client) readNode(node *corev3.Node) error {
 	c.Signals = node.GetMetadata().GetFields()[ir.SignalsMetadataKey].GetBoolValue()
 	metadata := node.GetMetadata().GetFields()
 	maps.Copy(metadata, metadata[ir.PodGatewayKey].GetStructValue().GetFields())
-	if isOldBootstrap(metadata) {
-		return c.refuseOldBootstrap()
-	}
 	role, translator, err := c.chooseRole(node)
 	if err != nil {
 		return err

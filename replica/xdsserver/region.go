@@ -29,7 +29,6 @@ func (p *Port) Status(r *pb.XDSStatusRequest) *pb.XDSServer {
 	out.Address = p.address()
 	// Bootstraps are built from the following fields. SharedName is the DNS name for all replicas of the region, and is in each of
 	// their certificates. It resolves to their peer IPs, so it is offered for dialing only if clients use those.
-	out.ListenerKeepalive = true // for the command line of release 0.7.0
 	out.GatewayIdentity = p.GatewayIdentity()
 	_, err := netip.ParseAddrPort(p.Self.PeerAddress)
 	clientsDialPeerIP := err == nil && !p.InPod && !p.Advertised.IsValid()

@@ -110,7 +110,6 @@ type Server struct {
 	readers  sync.WaitGroup
 
 	fallbackWarning sync.Once
-	oldBootstraps   rejections
 
 	loads         *lrs.Server
 	signals       *envoystats.Reader

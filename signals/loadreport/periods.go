@@ -104,7 +104,6 @@ func (s *Store) summaryOfWindow(r *loadpb.SummaryRequest) (*loadpb.SummaryRespon
 	}
 	summary.Rows = summary.Rows[:min(len(summary.Rows), MaxSummaryRows)]
 	out := encodeSummary(summary)
-	out.OfWindow = true // which a replica of release 0.7.0 requires
 	out.Golden = s.summarizeGolden(service, goldenWindow(window))
 	out.Golden.Dropped += dropped
 	return out, nil

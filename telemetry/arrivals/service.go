@@ -118,9 +118,9 @@ func (x *Service) collect(ctx context.Context, s *arrivalspb.Selection, regions 
 	for _, reply := range exchange.Collect(ctx, x.Exchange, regions, ask) {
 		switch {
 		case status.Code(reply.Err) == codes.PermissionDenied && reply.IsRegion():
-			list.Gaps = append(list.Gaps, reply.Source.String()+" does not trust this region, or runs an earlier release")
+			list.Gaps = append(list.Gaps, reply.Source.String()+" does not trust this region")
 		case reply.Err != nil:
-			list.Gaps = append(list.Gaps, reply.Source.String()+" does not answer, or runs an earlier release")
+			list.Gaps = append(list.Gaps, reply.Source.String()+" does not answer")
 		}
 		for _, e := range reply.Answer.GetEndpoints() {
 			e.Region = reply.Region

@@ -254,10 +254,10 @@ func (a *adoption) letTheProviderFollow() {
 	for _, c := range a.clusters {
 		a.inCluster(c, "apply", "-f", a.writeFile("ingress.yaml", a.sample("failover/keep-name.md", "kind: Ingress")))
 	}
-	const plan = "drill plan --strict=false --evacuate us-west --service shop/web --context us-west"
-	a.awaitOutput("the outside traffic of shop/web will move", plan)
+	const plan = "drill plan --evacuate us-west --service shop/web --context us-west"
+	a.awaitPlan("the outside traffic of shop/web will move", plan)
 	a.apply(a.west, "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {}}}") // nothing enforces it
-	a.succeeds("NetworkPolicy shop/closed in us-west drops", plan)
+	a.awaitPlan("NetworkPolicy shop/closed in us-west drops", plan)
 	a.kubectl(a.west, "delete", "networkpolicy", "closed")
 	a.awaitAnswers(allAtHome())
 }
@@ -298,9 +298,12 @@ func (a *adoption) drill(name, shape string, during func(), texts ...string) {
 		var err error
 		var running sync.WaitGroup
 		defer running.Wait()
-		running.Go(func() { out, err = a.commandLine(startDrill + shape + " --wait --strict=false --context us-west") })
+		running.Go(func() { out, err = a.commandLine(startDrill + shape + " --wait --context us-west") })
 		during()
 		running.Wait()
+		if strings.Contains(out, "verdict: unproven") {
+			err = ignoringFindings(err)
+		}
 		for _, text := range texts {
 			if err != nil || !strings.Contains(out, text) {
 				a.Errorf("%s: got %v, want success and %q", name, err, text)
@@ -346,17 +349,16 @@ func (a *adoption) awaitCheck() {
 	})
 }
 
-// awaitOutput repeats a command until it succeeds and prints a text.
-func (a *adoption) awaitOutput(want, line string) {
+// awaitPlan repeats "drill plan" until it prints a text, and nothing blocks the drill. The plan may be unproven.
+func (a *adoption) awaitPlan(want, line string) {
 	a.Helper()
-	var out string
-	eventually(a.T, 90*time.Second, "federator "+line, func(ctx context.Context) (err error) {
-		if out, err = a.federator(ctx, strings.Fields(line)...); err == nil && !strings.Contains(out, want) {
-			err = fmt.Errorf("want %q, got %s", want, out)
+	eventually(a.T, 90*time.Second, "federator "+line, func(ctx context.Context) error {
+		out, err := a.federator(ctx, strings.Fields(line)...)
+		if !strings.Contains(out, want) || !strings.Contains(out, "nothing blocks the drill") {
+			return fmt.Errorf("want %q in a plan that nothing blocks, got %v and %s", want, err, out)
 		}
-		return err
+		return ignoringFindings(err)
 	})
-	a.Logf("$ federator %s\n%s", line, out)
 }
 
 // inCluster runs kubectl without a namespace.

@@ -75,7 +75,7 @@ func (a *adoption) sidecarsKeepMTLS() {
 
 	a.makeFull(s.namespace)
 	onlyAllowedReaches(a.west)
-	s.succeeds("", "evacuate us-west --for 10m --strict=false --context eu-central")
+	s.evacuate(a.central, "us-west --for 10m")
 	onlyAllowedReaches(a.central)
 	s.succeeds("", "evacuate us-west --stop --context eu-central")
 	expect(a.west, allowed)

@@ -3,6 +3,8 @@
 package clusters
 
 import (
+	"context"
+	"errors"
 	"os/exec"
 	"strings"
 	"time"
@@ -23,6 +25,25 @@ func (s *shop) succeeds(want, line string) string {
 		s.Fatalf("federator %s: got %v, want success and %q in the output", line, err, want)
 	}
 	return out
+}
+
+// ignoringFindings returns nil for the exit code 3. With it, a command has done its work, and reports a finding: an evacuation that
+// a service ignores, or a verdict other than "passed".
+func ignoringFindings(err error) error {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 {
+		return nil
+	}
+	return err
+}
+
+// evacuate runs that command until the evacuation is in effect, although some services may stay.
+func (s *shop) evacuate(c *cluster, arguments string) {
+	s.Helper()
+	line := "evacuate " + arguments + " --context " + c.context
+	s.until(c, line, func(ctx context.Context) error {
+		_, err := s.federator(ctx, strings.Fields(line)...)
+		return ignoringFindings(err)
+	})
 }
 
 func (s *shop) fails(want, line string) string {

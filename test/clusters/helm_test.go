@@ -154,11 +154,6 @@ func (r releases) upgrade() {
 	}
 	r.checkPasses()
 	r.answered("checkout", map[string]string{"us-west": "eu-central"})
-	r.apply(r.west, "{apiVersion: v1, kind: Service, metadata: {name: old, annotations: {federator.dev/endpoints-from: x}}, spec: {ports: [{port: 80}]}}")
-	if _, err := r.helm(r.west, "upgrade", "federator", root+"/deploy/chart", "--reuse-values"); err == nil || !strings.Contains(err.Error(), "would lose its pods") {
-		r.Errorf("got %v, want a refusal that names the Service", err)
-	}
-	r.kubectl(r.west, "delete", "service", "old")
 	if _, err := r.helm(r.west, "upgrade", "federator", root+"/deploy/chart", "--reuse-values", "--set", "region=other"); err == nil || !strings.Contains(err.Error(), "cannot change") {
 		r.Errorf("got %v, want a refusal to rename the region", err)
 	}

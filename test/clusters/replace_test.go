@@ -30,7 +30,7 @@ type sharedRegion struct {
 	clients map[*cluster][]*steadyClient
 }
 
-// The region begins as an installation of 0.7.0. Its first two clusters are replaced without a failed call. Then one cluster dies
+// The region begins as an installation of the latest release. Its first two clusters are replaced without a failed call. Then one cluster dies
 // that holds the minority of the voters, and one that holds the majority.
 func TestRegionOutlivesItsClusters(t *testing.T) {
 	f := ownWorld(t, controlplane.Options{Clusters: []string{"west-1", "west-2", "west-3"}})
@@ -48,7 +48,7 @@ func TestRegionOutlivesItsClusters(t *testing.T) {
 	if out, _ := r.commandLine("what-if --context west-2 --cluster west-1"); !strings.Contains(out, "3 of the region's 5 voters") {
 		t.Error("what-if does not say that the region would lose its quorum")
 	}
-	r.succeeds("", "evacuate us-west --context west-2 --cluster west-1 --percent 25 --ramp 5m --for 2h --strict=false")
+	r.evacuate(second, "us-west --cluster west-1 --percent 25 --ramp 5m --for 2h")
 	r.remove(first, second)
 
 	r.joinWithHelm(third, second)

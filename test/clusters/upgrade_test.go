@@ -26,9 +26,9 @@ import (
 )
 
 const (
-	// latestRelease is the commit of 0.7.0.
-	latestRelease          = "878fb5a2ef7050fce64b88d6dc3bcefae53c481d"
-	currentImage, oldImage = imageRepository + ":dev", imageRepository + ":0.7.0"
+	// latestRelease is the commit of 0.8.0.
+	latestRelease          = "d6e4e79c46c3a40a9e048afdc505cfadf1517bf4"
+	currentImage, oldImage = imageRepository + ":dev", imageRepository + ":0.8.0"
 )
 
 // upgrade is a federation of the latest release, whose clients call all the time. The namespace shop has these Services:
@@ -50,40 +50,27 @@ type upgrade struct {
 
 const bothClusters = " --context us-west --context eu-central"
 
-// The numbers are those of the steps of "Upgrade from 0.7.0" in CHANGELOG.md. The other steps concern nothing in this federation.
+// The numbers are those of the steps of "Upgrade from 0.8.0" in CHANGELOG.md.
 func TestUpgradeFromTheLatestReleaseFailsNoCall(t *testing.T) {
 	u := openUpgrade(t)
 	u.startPlainClients()
 	u.startSidecars()
+	u.step("step 1, the check before the upgrade", func() { u.succeeds("nothing was found", "check --upgrade"+bothClusters) })
 	u.step("step 2, the old backups", func() { u.backUp(u.old, "old") })
 	u.step("step 3, the new command line", func() {
 		u.succeeds("ramp: 1s", "get policies,exportrules,schedules -o yaml --context us-west")
-		u.awaitProblems("dns-zone")
-		u.fails("would lose their pods: shop/web", "check --upgrade"+bothClusters)
-		u.fails("would lose their pods: shop/web", "install --context us-west --dry-run --image "+currentImage)
-		u.fails("would lose their pods: shop/web", "install --context us-west --image "+currentImage)
+		u.awaitProblems()
 		u.evacuateWeb()
 	})
-	u.step("step 6, the selectors", func() {
-		for _, c := range u.clusters {
-			u.kubectl(c, "set", "selector", "service", "web", "app=web")
-			u.kubectl(c, "annotate", "service", "web", "federator.dev/endpoints-from-")
-			u.kubectl(c, "delete", "service", "web-pods")
-			u.awaitForm(c, "web", "Overflow")
-		}
-		u.kubectl(u.central, "patch", "configmap", "federator-init", "-n", namespace, "-p", `{"data":{"createBefore":"2001-01-01"}}`)
-		u.succeeds("", "check --upgrade"+bothClusters)
-		u.fails("keep the Service's own selector", "check --context us-west")
-	})
 	for _, c := range u.clusters {
-		u.step("step 9 in "+c.name, func() {
+		u.step("step 4 in "+c.name, func() {
 			u.succeeds("runs as region", "install --context "+c.context+" --image "+currentImage)
 			u.awaitForm(c, "web", "Full")
 			u.evacuateWeb()
 		})
 	}
-	u.step("step 10, the sidecars", func() {
-		u.awaitProblems("dns-zone", "policy-not-inheriting", "sidecar-old")
+	u.step("step 5, the sidecars", func() {
+		u.awaitProblems("sidecar-old")
 		u.startSidecarClient("new-sidecar") // both clients call both servers
 		u.kubectl(u.central, "rollout", "restart", "deployment", "-n", meshedNamespace)
 		u.kubectl(u.central, "rollout", "status", "deployment", "-n", meshedNamespace, "--timeout", "3m")
@@ -91,13 +78,7 @@ func TestUpgradeFromTheLatestReleaseFailsNoCall(t *testing.T) {
 	u.clients["old-sidecar"].stop()
 	delete(u.clients, "old-sidecar")
 	u.kubectl(u.west, "delete", "pod", "old-sidecar", "-n", meshedNamespace)
-	u.step("step 11, the clusters' DNS", func() {
-		for _, c := range u.clusters {
-			u.succeeds("", "dns install --yes --context "+c.context)
-		}
-	})
-	u.kubectl(u.central, "patch", "resolutionpolicy", "stock", "--type=merge", "-p", `{"spec":{"inherit":false}}`) // step 12
-	u.step("step 15, the check and the new backups", func() {
+	u.step("step 6, the check", func() {
 		u.awaitProblems()
 		u.backUp(u.shop, "new")
 		u.expectStrictMTLS()
@@ -158,24 +139,25 @@ func openUpgrade(t *testing.T) *upgrade {
 	return u
 }
 
-// startPlainClients exports the Services of shop as the manual of 0.7.0 says, and has each cluster's caller call them.
+// startPlainClients exports the Services of shop as the manual of 0.8.0 says, and has each cluster's caller call them.
 func (u *upgrade) startPlainClients() {
 	for _, c := range u.clusters {
 		c.plainSpace(u.T, u.namespace)
 		u.runSpec(c, "web", 1, gracefulSpec())
 		u.runSpec(c, "cart", 1, gracefulSpec())
-		u.old.succeeds("also leads to other clusters", "export --all --keep-name -n shop --context "+c.context)
 	}
+	u.old.succeeds("also leads to other clusters", "export --all --keep-name -n shop"+bothClusters)
 	u.open(u.central, "stock", 1)
 	u.open(u.central, "search", 1)
 	const policy = "{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {name: %s}, spec: {service: %[1]s, %s}}"
 	u.apply(u.west, fmt.Sprintf(policy, "web", "ramp: 1s, testRequest: {port: 80, path: /}"))
-	u.apply(u.central, fmt.Sprintf(policy, "stock", "regionOrder: [eu-central]")) // lacks the ramp of the default policy
+	u.apply(u.central, fmt.Sprintf(policy, "stock", "regionOrder: [eu-central]"))
+	u.old.succeeds("adds the key", "export web --keep-name=full -n shop"+bothClusters)
 	for _, c := range u.clusters {
-		u.applyOldFullForm(c, "web")
+		u.awaitForm(c, "web", "Full")
 	}
 	u.address(u.west, "search")
-	u.applyOldFullForm(u.west, "search")
+	u.keepNameWithoutPods(u.west, "search")
 
 	for _, c := range u.clusters {
 		caller := c.caller.Status.PodIP
@@ -186,7 +168,7 @@ func (u *upgrade) startPlainClients() {
 	u.startClient("search in us-west", u.west.caller.Status.PodIP, "search.shop.svc.cluster.local", "search-eu-central")
 }
 
-func (u *upgrade) applyOldFullForm(c *cluster, service string) {
+func (u *upgrade) keepNameWithoutPods(c *cluster, service string) {
 	manifests, err := u.old.federator(u.Context(), "export", service, "--keep-name=full", "--print", "-n", "shop", "--context", c.context)
 	must.OK(u.T, err)
 	u.kubectl(c, "apply", "-f", u.file("full.yaml", manifests))

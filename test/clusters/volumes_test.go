@@ -92,7 +92,7 @@ func TestPodsWithVolumesCallThroughEveryFault(t *testing.T) {
 	})
 	// Which reaches the clients only if they have found the new replicas.
 	m.losing(0, "an evacuation", func() {
-		m.command(west, "evacuate", "us-west", "--for", "10m", "--reason", "test", "--strict=false")
+		m.evacuate(west, "us-west --for 10m --reason test")
 		m.reach(withoutWest())
 	})
 	m.losing(1, "a region that vanishes, and is back", m.vanish)
@@ -117,7 +117,7 @@ func (m *meshed) vanish() {
 func (m *meshed) addFailedEndpoint() {
 	west := m.cluster("us-west")
 	unused := strings.Replace(west.real.Pods().Addr().String()+"/", ".0/", ".250", 1)
-	m.command(west, "evacuate", "us-west", "--for", "10m", "--reason", "test", "--strict=false")
+	m.evacuate(west, "us-west --for 10m --reason test")
 	m.reach(withoutWest())
 	for _, health := range []string{"healthy", "unhealthy"} {
 		listed := regexp.MustCompile(regexp.QuoteMeta(unused) + `\b.* ` + health)

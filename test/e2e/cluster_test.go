@@ -46,7 +46,7 @@ func TestARegionOutlivesACluster(t *testing.T) {
 			return nil
 		})
 	}
-	if out := east.CLI("what-if", "--cluster", "west-1", "--strict=false").OK(f).Out; strings.Contains(out, "quorum") {
+	if out := east.CLI("what-if", "--cluster", "west-1").Done(f).Out; strings.Contains(out, "quorum") || strings.Contains(out, "failed") {
 		t.Errorf("west-1 holds no quorum:\n%s", out)
 	}
 	if both := east.CLI("what-if", "east", "west"); both.Code != 3 || !strings.Contains(both.Out, "it runs only in east and west") {

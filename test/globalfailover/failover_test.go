@@ -79,7 +79,7 @@ func (w *site) drill() {
 	}
 	w.Await("the report to count the public answers, which are the only ones", func() error {
 		var report drill.Report
-		w.Must(json.Unmarshal([]byte(replica.CLI("drill", "report", "--strict=false", "-o", "json").OK(w).Out), &report))
+		w.Must(json.Unmarshal([]byte(replica.CLI("drill", "report", "-o", "json").Done(w).Out), &report))
 		if report.Totals.Lookups == 0 || report.Totals.Requests.Total == 0 {
 			return fmt.Errorf("found %+v", report.Totals)
 		}

@@ -54,9 +54,9 @@ var situations = []situation{
 		s.static(s.name, "http", "")
 		s.publish("edge", s.name)
 		login := issuer.New("https://login.example")
-		const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], jwt: {providers: [{issuer: %q, anyAudience: true, jwks: {inline: %s}}]}}"
+		const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], jwt: {providers: [{issuer: %q, audiences: [shop], jwks: {inline: %s}}]}}"
 		s.apply("EdgePolicy", fmt.Sprintf(spec, s.name, login.Name, strconv.Quote(login.JWKS())))
-		s.healthyCalls(s.visit(s.edge, http.Header{"Authorization": {"Bearer " + login.Token(nil)}}))
+		s.healthyCalls(s.visit(s.edge, http.Header{"Authorization": {"Bearer " + login.Token(issuer.Claims{"aud": "shop"})}}))
 		watch()
 		load.Start(s, callInterval/2, s.visit(s.edge, nil), s.visitor.Get(s.edge.URL(gatewayPort)+"/wp-login.php"))
 	}},

@@ -182,7 +182,9 @@ var plainIncidents = []plainIncident{
 				s.says(s.replica, obstacle, append([]string{"drill", "plan", "--evacuate", "west"}, probing...)...).Fails(s, 3)
 				s.says(s.replica, obstacle, append([]string{"evacuate", "west", "--for", "1m", "--dry-run"}, probing...)...).Fails(s, 3)
 				s.says(s.replica, "nothing was evacuated", append([]string{"evacuate", "west", "--for", "1m"}, probing...)...).Fails(s, 1)
-				s.replica.CLI(append([]string{"what-if", "east", "--strict=false"}, probing...)...).OK(s)
+				if out := s.replica.CLI(append([]string{"what-if", "east"}, probing...)...).Done(s).Out; strings.Contains(out, "failed:") {
+					s.Errorf("expected the loss of east to do no harm, found\n%s", out)
+				}
 				return repair
 			}
 		}},

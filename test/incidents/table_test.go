@@ -202,13 +202,13 @@ var incidents = []incident{
 		s.publish("edge", s.name)
 		login := issuer.New("https://login.example")
 		protect := func(keys string) {
-			const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], jwt: {providers: [{issuer: %q, anyAudience: true, jwks: {%s}}]}}"
+			const spec = "{targetRefs: [{kind: HTTPRoute, name: %s}], jwt: {providers: [{issuer: %q, audiences: [shop], jwks: {%s}}]}}"
 			s.apply("EdgePolicy", fmt.Sprintf(spec, s.name, login.Name, keys))
 		}
 		inline := "inline: " + strconv.Quote(login.JWKS())
 		protect(inline)
 		s.names.set("login.example", s.machine().Address())
-		return s.visit(s.edge, http.Header{"Authorization": {"Bearer " + login.Token(nil)}}), func() func() {
+		return s.visit(s.edge, http.Header{"Authorization": {"Bearer " + login.Token(issuer.Claims{"aud": "shop"})}}), func() func() {
 			protect(`url: "https://login.example/keys"`)
 			return func() { protect(inline) }
 		}

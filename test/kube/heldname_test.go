@@ -5,13 +5,10 @@ package kube_test
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
-	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kubewatch "k8s.io/apimachinery/pkg/watch"
@@ -40,7 +37,7 @@ func (x *fixture) evacuate(region string) (stop func()) {
 	x.Helper()
 	replica, service := x.operator(), x.ns+"/web"
 	x.returnAtOnce()
-	replica.CLI("evacuate", region, "--service", service, "--for", "10m", "--strict=false").OK(x)
+	replica.CLI("evacuate", region, "--service", service, "--for", "10m").Done(x)
 	return func() { replica.CLI("evacuate", region, "--service", service, "--stop").OK(x) }
 }
 
@@ -231,17 +228,4 @@ func heldAndStopped(x *fixture) {
 	replica.Start("--config", x.testbed.config[eu])
 	replica.Ready()
 	x.isGivenBack(eu, euPod)
-}
-
-func borrowedPods(x *fixture) {
-	x.put(eu, "web", corev1.ServiceSpec{Ports: web().Ports})
-	x.kubectl(eu, "annotate", "service", "web", "federator.dev/endpoints-from=web-pods")
-	replica := x.testbed.Replicas(eu)[0]
-	replica.Stop()
-	must.OK(x, os.Remove(filepath.Join(replica.Dir, "foundation.names"))) // release 0.7 does not write it
-	x.prints(x.testbed.Run("agent", "--data-dir", replica.Dir, "--dns", replica.DNS, "--http", replica.HTTP, "--socket", replica.Sock,
-		"--config", x.testbed.config[eu]), "would lose their pods: "+x.ns+"/web")
-	x.kubectl(eu, "delete", "service", "web")
-	replica.Start("--config", x.testbed.config[eu])
-	replica.Ready()
 }

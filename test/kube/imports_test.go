@@ -129,7 +129,7 @@ func (s *testbed) nearer() {
 	s.imported("eu-central", "checkout", "eu-central-1", "us-west-1")
 	s.lists(late, "eu-central", "checkout", "eu-central-1 10.1.0.1")
 	s.lists(soon, "us-west", "checkout", "us-west-1 10.0.0.1", "us-west-1 10.0.0.3")
-	eu.CLI("evacuate", "eu-central", "--for", "10m", "--reason", "to see it", "--strict=false").OK(s)
+	eu.CLI("evacuate", "eu-central", "--for", "10m", "--reason", "to see it").Done(s)
 	s.ready(soon, "eu-central", "checkout", "us-west-1 10.0.0.1", "us-west-1 10.0.0.3")
 	for _, region := range []string{"us-west", "eu-central"} { // what is over when an agent looks is not told of
 		s.told(region, namespace, "Lease RegionEvacuated")

@@ -43,7 +43,6 @@ func TestKeptNames(t *testing.T) {
 		{"a held name is given back when its export is deleted", heldAndUnexported},
 		{"export warns of a NetworkPolicy", behindNetworkPolicy},
 		{"the last replica gives its names back, and the next one after a crash", heldAndStopped},
-		{"the full form of release 0.7 stops an upgrade", borrowedPods},
 		{"a name works where its service never ran", neverRan},
 		{"a whole namespace is exported, and refusals are explained", wholeNamespace},
 		{"an export rule keeps a name in its cluster", deniedByRule},

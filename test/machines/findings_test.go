@@ -98,13 +98,10 @@ func TestCheckNamesWhatHasVanished(t *testing.T) {
 		_ = exec.Command("sh", "-c", `echo $$ >"$0" && head -c 100M /dev/zero | tail >/dev/null`, procs).Run() // it is killed next
 		awaitFinding(w, "west", "sidecar-out-of-memory", "sa/web")
 	})
-	w.Parallel("an Envoy has an old bootstrap, and then only another root", func(w *world.World) {
+	w.Parallel("an Envoy has only another root", func(w *world.World) {
 		m := w.Machine("west", "old")
 		dir := m.SVID("shop/old")
 		bootstrap := w.Admin("west", "xds", "bootstrap", "--envoy", "--svid", dir, "--listen", m.Address()+":15001")
-		envoy := m.Envoy("old", strings.Replace(bootstrap, "federator.bootstrap", "unknown", 1))
-		awaitFinding(w, "west", "bootstrap-refused", "refuses it, and it keeps its last endpoints")
-		envoy.Kill()
 		other, err := identity.NewRoot("example.org", time.Now())
 		w.Must(err)
 		bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.Certificate.Raw})

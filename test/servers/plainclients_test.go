@@ -72,7 +72,7 @@ func TestPlainClientsGetVerdicts(t *testing.T) {
 	apply := func(policy string) { east.CLI("apply", "-f", p.fleet.Write("policy.yaml", policy)).OK(t) }
 
 	t.Log("nothing is known")
-	expect(0, `west +unproven`, "what-if", "--strict=false")
+	expect(3, `west +unproven`, "what-if")
 	expect(3, "no ResolutionPolicy declares a capacity", "what-if")
 	expect(3, "UNPROVEN", "drill", "plan", "--evacuate", "west")
 	drill(3, "west: the clients of shop/checkout report no calls")

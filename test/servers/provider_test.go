@@ -152,8 +152,8 @@ func newProvider(t *testing.T) *provider {
 	}
 	for _, r := range p.fleet.Replicas("") { // they have just restarted, and would refuse a drill
 		await.Until(p, patience, "the regions to reach each other", func() error {
-			result := r.CLI("drill", "plan", "--strict=false", "--evacuate", "west")
-			if result.Code != 0 {
+			result := r.CLI("drill", "plan", "--evacuate", "west")
+			if !strings.Contains(result.Out, "nothing blocks the drill") {
 				return fmt.Errorf("found %s%s", result.Out, result.Err)
 			}
 			return nil

@@ -371,14 +371,19 @@ func (g *generator) addAndRemoveRegion() {
 }
 
 func (g *generator) evacuate() {
-	flags := "--reason repairs --force"
-	if g.minor >= 8 {
-		flags += " --strict=false" // some services have no other place
+	evacuate := func(arguments string) {
+		line := "evacuate " + arguments + " --reason repairs --force"
+		g.until(line, func() error {
+			if result := g.west.CLI(strings.Fields(line)...); result.Code != 3 { // some services have no other place
+				return result.Failure()
+			}
+			return nil
+		})
 	}
-	g.cli(g.west, "evacuate east --for 2h %s", flags)
+	evacuate("east --for 2h")
 	g.expect("evacuation")
 	if g.minor >= 6 {
-		g.cli(g.west, "evacuate west --service shop/cart --percent 30 --for 1h %s", flags)
+		evacuate("west --service shop/cart --percent 30 --for 1h")
 		g.expect("scoped-evacuation")
 	}
 }

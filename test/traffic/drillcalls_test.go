@@ -89,7 +89,7 @@ func TestDrillJudgesTheCallsThatItMoves(t *testing.T) {
 			s.run("south", start...)
 			var report drill.Report
 			await.Until(s, 2*time.Minute, "the drill to end with a finding", func() error {
-				must.OK(s, json.Unmarshal([]byte(s.run("east", "drill", "report", id, "--strict=false", "-o", "json").Out), &report))
+				must.OK(s, json.Unmarshal([]byte(s.runDespiteFindings("east", "drill", "report", id, "-o", "json").Out), &report))
 				west := report.Regions[len(report.Regions)-1]
 				if report.Outcome == "" || west.Calls == nil || !west.Calls.Complete {
 					return fmt.Errorf("found the outcome %q and %+v", report.Outcome, west.Calls)

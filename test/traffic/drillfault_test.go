@@ -48,7 +48,7 @@ func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
 	}
 	await.Until(s, patience, "the report to count the requests", func() error {
 		var report drill.Report
-		must.OK(s, json.Unmarshal([]byte(s.run("east", "drill", "report", id, "--strict=false", "-o", "json").Out), &report))
+		must.OK(s, json.Unmarshal([]byte(s.runDespiteFindings("east", "drill", "report", id, "-o", "json").Out), &report))
 		if report.Verdict != drill.Passed || report.Totals.Requests.Total == 0 {
 			return fmt.Errorf("found the verdict %s (%v) and %+v", report.Verdict, report.Why, report.Totals)
 		}

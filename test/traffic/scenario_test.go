@@ -78,6 +78,18 @@ func (s *scenario) run(region string, args ...string) fleet.Result {
 	return s.awaitOutput(region, "", args...)
 }
 
+// runDespiteFindings is like run, but also accepts the exit code 3, as [fleet.Result.Done] does.
+func (s *scenario) runDespiteFindings(region string, args ...string) (result fleet.Result) {
+	s.Helper()
+	await.Until(s, patience, fmt.Sprintf("%q to run in %s", args, region), func() error {
+		if result = s.try(region, "", args...); result.Code == 3 {
+			return nil
+		}
+		return result.Failure()
+	})
+	return result
+}
+
 // awaitOutput repeats a command until it succeeds and its output matches a regular expression.
 func (s *scenario) awaitOutput(region, pattern string, args ...string) (result fleet.Result) {
 	s.Helper()

@@ -63,7 +63,7 @@ func TestEvacuationMovesAllVersions(t *testing.T) {
 	for _, c := range clients {
 		c.reaches(canaryRequest, "west-v2")
 	}
-	s.run("east", "evacuate", "west", "--for", "10m", "--reason", "test", "--strict=false")
+	s.runDespiteFindings("east", "evacuate", "west", "--for", "10m", "--reason", "test")
 	defer func() {
 		s.run("east", "evacuate", "west", "--stop")
 		clients[0].reaches(canaryRequest, "west-v2")

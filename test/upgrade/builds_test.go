@@ -21,14 +21,15 @@ const root = "../.."
 
 // The releases that the tests build from the history of the clone.
 const (
-	// released is the latest release, 0.7.0, and releasedProtocol is its highest Raft protocol.
-	released         = "878fb5a2ef7050fce64b88d6dc3bcefae53c481d"
-	releasedProtocol = 20
-	// tooOld is the release before it, 0.6.0, which this tree refuses.
-	tooOld = "c8acdc27dfc9ebead232f27f611364a563287067"
+	// released is the latest release, 0.8.0, and releasedProtocol is its highest Raft protocol.
+	released         = "d6e4e79c46c3a40a9e048afdc505cfadf1517bf4"
+	releasedProtocol = 22
+	// tooOld is the release before it, 0.7.0, which this tree refuses.
+	tooOld = "878fb5a2ef7050fce64b88d6dc3bcefae53c481d"
 )
 
 // builds are the paths of three programs: the latest release, this tree, and a stand-in for the next release.
+// A test builds only those that it runs.
 type builds struct{ old, current, next string }
 
 // nextProtocol is the highest protocol of the next build.

@@ -6,6 +6,7 @@
 // into the compiler (go build -overlay) so that it has a command and a kind of
 // object which the latest release does not know.
 //
-// "make e2e SUITE=upgrade" runs the tests, and with FULL=1 also those with sidecars and gateways.
+// "make e2e SUITE=upgrade" needs only the latest release and this tree. FULL=1 adds the tests with the other two builds,
+// and those with sidecars and gateways.
 // The tests build the released commits from the history of the clone.
 package upgrade

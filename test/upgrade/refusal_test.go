@@ -12,15 +12,17 @@ import (
 
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // refusal is the part of the message that names the way.
-const refusal = "upgrade it to 0.7.0 first"
+const refusal = "upgrade it to 0.8.0 first"
 
 // refusalBuilds are the paths of three consecutive releases.
 type refusalBuilds struct{ tooOld, released, current string }
 
 func TestOlderReleasesAreRefused(t *testing.T) {
+	suite.Full.Require(t)
 	b := refusalBuilds{tooOld: buildRelease(t, tooOld), released: buildRelease(t, released), current: fleet.Program(t)}
 	t.Run("an old region is refused until its upgrade, and nothing is lost", b.oldRegion)
 	t.Run("an old replica of the same region is refused until its upgrade", b.oldSibling)

@@ -14,18 +14,25 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/requests"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // TestUpgrades mixes this tree with the latest release.
 func TestUpgrades(t *testing.T) {
-	dir := t.TempDir()
-	b := builds{old: buildRelease(t, released), current: fleet.Program(t), next: filepath.Join(dir, "next")}
-	buildNext(t, dir, b.next)
+	b := builds{old: buildRelease(t, released), current: fleet.Program(t)}
 	t.Run("regions roll forward and back under load", b.rollForwardAndBack)
-	t.Run("a newer command waits for the last replica and then prevents a downgrade", b.newerCommand)
-	t.Run("the latest release carries objects of a kind that it does not know", b.newerKinds)
 	t.Run("ingress objects and registered machines outlast the upgrade", b.keepsObjectsAndMachines)
 	t.Run("rotations complete together with a region of the latest release", b.mixedRotation)
+}
+
+// TestNextRelease mixes the latest release with a stand-in for a release that stores more.
+func TestNextRelease(t *testing.T) {
+	suite.Full.Require(t)
+	dir := t.TempDir()
+	b := builds{old: buildRelease(t, released), next: filepath.Join(dir, "next")}
+	buildNext(t, dir, b.next)
+	t.Run("a newer command waits for the last replica and then prevents a downgrade", b.newerCommand)
+	t.Run("the latest release carries objects of a kind that it does not know", b.newerKinds)
 }
 
 // rollForwardAndBack takes a region of three and one of one from the old build to

@@ -253,8 +253,19 @@ func (s *shop) sharedIdentity(t *testing.T) {
 	s.west.CLI("mtls", "require", "shop/pay").Fails(t, 1, "port 9000 of shop/cart")
 }
 
+// evacuateWest accepts the exit code 3, because some services run nowhere else.
+func (s *shop) evacuateWest() {
+	s.Helper()
+	await.Until(s, patience, "west to be evacuated", func() error {
+		if result := s.east.CLI("evacuate", "west", "--for", "10m", "--reason", "test"); result.Code != 3 {
+			return result.Failure()
+		}
+		return nil
+	})
+}
+
 func (s *shop) evacuation(t *testing.T) {
-	s.done(s.east, "evacuate", "west", "--for", "10m", "--reason", "test", "--strict=false")
+	s.evacuateWest()
 	s.reach(t, "south")
 	s.done(s.east, "evacuate", "west", "--stop")
 	s.reach(t, "west")
@@ -293,7 +304,7 @@ func (s *shop) replicasLost(t *testing.T) {
 }
 
 func (s *shop) regionKilled(t *testing.T) {
-	s.done(s.east, "evacuate", "west", "--for", "10m", "--reason", "test", "--strict=false")
+	s.evacuateWest()
 	s.reach(t, "south")
 	south := s.Replicas("south")[0]
 	south.Kill()

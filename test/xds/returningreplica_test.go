@@ -50,7 +50,7 @@ func appearAt(t *testing.T, address string, s *xdsserver.Server) {
 func atReplicas(b *bootstrap.Config, addresses ...string) *bootstrap.Config {
 	b.Servers = nil
 	for _, address := range addresses {
-		b.Servers = append(b.Servers, &pb.XDSServer{Address: address, ListenerKeepalive: true, CertificateName: "127.0.0.1"})
+		b.Servers = append(b.Servers, &pb.XDSServer{Address: address, CertificateName: "127.0.0.1"})
 	}
 	return b
 }

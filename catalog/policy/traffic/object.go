@@ -111,8 +111,6 @@ type Object struct {
 	Targets []ServiceRef
 	// Default is set for the sections of a FederationPolicy; see [Input.Defaults].
 	Default *precedence.Reach
-	// OldDefaults describes the unsafe defaults of an earlier release that the object still has.
-	OldDefaults []string
 	// Invalid says why the object has no effect. It is empty for a valid object.
 	Invalid string
 }

@@ -59,12 +59,3 @@
     {{- fail (printf "this cluster has joined in the network %[1]s, which cannot change: set network=%[1]s, or remove the cluster from the federation and install it again" (.network | default "default")) }}
   {{- end }}
 {{- end }}
-
-{{- /* The replicas check this too, for the tools under which lookup finds nothing. */}}
-{{- if .Release.IsUpgrade }}
-{{- range (lookup "v1" "Service" "" "").items }}
-  {{- if and (dig "metadata" "annotations" "federator.dev/endpoints-from" "" .) (or (not .spec.selector) (hasKey .spec.selector "federator.dev/endpoints")) }}
-    {{- fail (printf "the Service %s/%s would lose its pods, because the annotation federator.dev/endpoints-from is no longer supported: give the Service the selector of the Service that the annotation names, and then delete the annotation and that other Service" .metadata.namespace .metadata.name) }}
-  {{- end }}
-{{- end }}
-{{- end }}

@@ -17,8 +17,7 @@ import (
 // Unlike a taint, this assumes no theft. Pins, tokens, operators and the objects that the region wrote all stay valid.
 //
 // The trust list starts this, and not the command. It therefore also covers a removal by release 0.7, one that a takeover repeats, and
-// a leader that fails in between. A leader of release 0.7 drops the marks from the plan, and the next leader then sets them again.
-// Programs of that release ignore step 3, and trust the old root until its rotation ends.
+// a leader that fails in between.
 
 // expel returns the step for the removals that the plan lacks, or nil. It ignores those whose CAs have expired.
 func (w World) expel() *Step {

@@ -1671,7 +1671,7 @@ type ReportsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cursor of the previous response, if any.
 	After *Cursor `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
-	// Asks for golden signals too. It is empty in the first request, and absent in those of earlier releases.
+	// Asks for golden signals too. It is empty in the first request.
 	GoldenAfter *Cursor `protobuf:"bytes,2,opt,name=golden_after,json=goldenAfter,proto3" json:"golden_after,omitempty"`
 	// Asks for saturation too, like golden_after.
 	SaturationAfter *Cursor `protobuf:"bytes,3,opt,name=saturation_after,json=saturationAfter,proto3" json:"saturation_after,omitempty"`
@@ -1789,7 +1789,7 @@ type ReportsResponse struct {
 	Cursor  *Cursor                `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// More batches are waiting.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	// Absent unless it was asked for, and the release has golden signals.
+	// Absent unless it was asked for.
 	Golden *GoldenReports `protobuf:"bytes,4,opt,name=golden,proto3" json:"golden,omitempty"`
 	// Its rows have a client_kind, and the packed form of signals.Saturation.
 	Saturation    *GoldenReports `protobuf:"bytes,5,opt,name=saturation,proto3" json:"saturation,omitempty"`
@@ -2163,11 +2163,11 @@ type SummaryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Asks for golden signals too. It has the version of the previous answer, or 0.
 	GoldenVersion *uint64 `protobuf:"fixed64,1,opt,name=golden_version,json=goldenVersion,proto3,oneof" json:"golden_version,omitempty"`
-	// Asks for this period in place of the last 10 seconds. Earlier releases ignore it.
+	// Asks for this period in place of the last 10 seconds.
 	Window *durationpb.Duration `protobuf:"bytes,2,opt,name=window,proto3" json:"window,omitempty"`
 	// With a window: only this service is needed, as NAMESPACE/NAME.
 	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
-	// The caller can read a deflated answer. Earlier releases ignore it.
+	// The caller can read a deflated answer.
 	AcceptsDeflated bool `protobuf:"varint,4,opt,name=accepts_deflated,json=acceptsDeflated,proto3" json:"accepts_deflated,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -2235,10 +2235,8 @@ type SummaryResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Window *durationpb.Duration   `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
 	Rows   []*SummaryRow          `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
-	// Absent unless it was asked for, and the release has golden signals.
+	// Absent unless it was asked for.
 	Golden *GoldenSummary `protobuf:"bytes,3,opt,name=golden,proto3" json:"golden,omitempty"`
-	// The answer is for the window of the request. It is shorter only if the replica has started since.
-	OfWindow bool `protobuf:"varint,4,opt,name=of_window,json=ofWindow,proto3" json:"of_window,omitempty"`
 	// If set, it is the only field, and has the whole answer, compressed as in RFC 1951.
 	Deflated      []byte `protobuf:"bytes,5,opt,name=deflated,proto3" json:"deflated,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2296,13 +2294,6 @@ func (x *SummaryResponse) GetGolden() *GoldenSummary {
 	return nil
 }
 
-func (x *SummaryResponse) GetOfWindow() bool {
-	if x != nil {
-		return x.OfWindow
-	}
-	return false
-}
-
 func (x *SummaryResponse) GetDeflated() []byte {
 	if x != nil {
 		return x.Deflated
@@ -2322,7 +2313,7 @@ type GoldenSummary struct {
 	Dropped uint64 `protobuf:"varint,5,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	// Some of the same requests again, by route.
 	RouteRows []*GoldenRow `protobuf:"bytes,6,rep,name=route_rows,json=routeRows,proto3" json:"route_rows,omitempty"`
-	// Absent in earlier releases, and if the version is that of the request.
+	// Absent if the version is that of the request.
 	Saturation    *SaturationSummary `protobuf:"bytes,7,opt,name=saturation,proto3" json:"saturation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2741,13 +2732,12 @@ const file_federator_load_v1_load_proto_rawDesc = "" +
 	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12\x18\n" +
 	"\aservice\x18\x03 \x01(\tR\aservice\x12)\n" +
 	"\x10accepts_deflated\x18\x04 \x01(\bR\x0facceptsDeflatedB\x11\n" +
-	"\x0f_golden_version\"\xea\x01\n" +
+	"\x0f_golden_version\"\xde\x01\n" +
 	"\x0fSummaryResponse\x121\n" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x121\n" +
 	"\x04rows\x18\x02 \x03(\v2\x1d.federator.load.v1.SummaryRowR\x04rows\x128\n" +
-	"\x06golden\x18\x03 \x01(\v2 .federator.load.v1.GoldenSummaryR\x06golden\x12\x1b\n" +
-	"\tof_window\x18\x04 \x01(\bR\bofWindow\x12\x1a\n" +
-	"\bdeflated\x18\x05 \x01(\fR\bdeflated\"\xbf\x02\n" +
+	"\x06golden\x18\x03 \x01(\v2 .federator.load.v1.GoldenSummaryR\x06golden\x12\x1a\n" +
+	"\bdeflated\x18\x05 \x01(\fR\bdeflatedJ\x04\b\x04\x10\x05R\tof_window\"\xbf\x02\n" +
 	"\rGoldenSummary\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x12\n" +
 	"\x04idle\x18\x02 \x01(\bR\x04idle\x121\n" +

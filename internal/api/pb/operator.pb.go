@@ -5807,9 +5807,7 @@ type CreateOperatorRequest struct {
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	Csr  []byte `protobuf:"bytes,3,opt,name=csr,proto3" json:"csr,omitempty"`
 	// 0 means 24 h; 1 min to 30 days.
-	Ttl *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// The client fetches newer trust lists by itself. Only replicas of 0.7.0 read it.
-	Follows       bool `protobuf:"varint,5,opt,name=follows,proto3" json:"follows,omitempty"`
+	Ttl           *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5870,13 +5868,6 @@ func (x *CreateOperatorRequest) GetTtl() *durationpb.Duration {
 		return x.Ttl
 	}
 	return nil
-}
-
-func (x *CreateOperatorRequest) GetFollows() bool {
-	if x != nil {
-		return x.Follows
-	}
-	return false
 }
 
 // CreateOperatorResponse holds what an operator needs to connect.
@@ -9068,13 +9059,12 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"$\n" +
 	"\x12RevokeTokenRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x15\n" +
-	"\x13RevokeTokenResponse\"\x98\x01\n" +
+	"\x13RevokeTokenResponse\"\x8d\x01\n" +
 	"\x15CreateOperatorRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x10\n" +
 	"\x03csr\x18\x03 \x01(\fR\x03csr\x12+\n" +
-	"\x03ttl\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x18\n" +
-	"\afollows\x18\x05 \x01(\bR\afollows\"\xca\x01\n" +
+	"\x03ttl\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03ttlJ\x04\b\x05\x10\x06R\afollows\"\xca\x01\n" +
 	"\x16CreateOperatorResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x03(\fR\x05chain\x12\x14\n" +
 	"\x05roots\x18\x02 \x03(\fR\x05roots\x12\x1d\n" +

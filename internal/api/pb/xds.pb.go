@@ -83,8 +83,6 @@ type XDSServer struct {
 	Clients []*XDSClient `protobuf:"bytes,6,rep,name=clients,proto3" json:"clients,omitempty"`
 	// How many more clients it has than fit into a message.
 	Unlisted uint32 `protobuf:"varint,7,opt,name=unlisted,proto3" json:"unlisted,omitempty"`
-	// It sets TCP keepalive on an Envoy's listeners if the bootstrap asks for that.
-	ListenerKeepalive bool `protobuf:"varint,8,opt,name=listener_keepalive,json=listenerKeepalive,proto3" json:"listener_keepalive,omitempty"`
 	// The SPIFFE ID that it requires of an east-west gateway; empty if it serves none.
 	GatewayIdentity string `protobuf:"bytes,9,opt,name=gateway_identity,json=gatewayIdentity,proto3" json:"gateway_identity,omitempty"`
 	// The name in its certificate by which gRPC verifies it after it has listed the region's replicas.
@@ -173,13 +171,6 @@ func (x *XDSServer) GetUnlisted() uint32 {
 		return x.Unlisted
 	}
 	return 0
-}
-
-func (x *XDSServer) GetListenerKeepalive() bool {
-	if x != nil {
-		return x.ListenerKeepalive
-	}
-	return false
 }
 
 func (x *XDSServer) GetGatewayIdentity() string {
@@ -763,7 +754,7 @@ const file_federator_v1_xds_proto_rawDesc = "" +
 	"\n" +
 	"\x16federator/v1/xds.proto\x12\ffederator.v1\x1a\x1fgoogle/protobuf/timestamp.proto\",\n" +
 	"\x10XDSStatusRequest\x12\x18\n" +
-	"\aclients\x18\x01 \x01(\bR\aclients\"\xa7\x03\n" +
+	"\aclients\x18\x01 \x01(\bR\aclients\"\x92\x03\n" +
 	"\tXDSServer\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1f\n" +
@@ -773,14 +764,13 @@ const file_federator_v1_xds_proto_rawDesc = "" +
 	"dnsAddress\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x121\n" +
 	"\aclients\x18\x06 \x03(\v2\x17.federator.v1.XDSClientR\aclients\x12\x1a\n" +
-	"\bunlisted\x18\a \x01(\rR\bunlisted\x12-\n" +
-	"\x12listener_keepalive\x18\b \x01(\bR\x11listenerKeepalive\x12)\n" +
+	"\bunlisted\x18\a \x01(\rR\bunlisted\x12)\n" +
 	"\x10gateway_identity\x18\t \x01(\tR\x0fgatewayIdentity\x12)\n" +
 	"\x10certificate_name\x18\n" +
 	" \x01(\tR\x0fcertificateName\x12:\n" +
 	"\n" +
 	"rejections\x18\v \x03(\v2\x1a.federator.v1.XDSRejectionR\n" +
-	"rejections\"\x8c\x01\n" +
+	"rejectionsJ\x04\b\b\x10\tR\x12listener_keepalive\"\x8c\x01\n" +
 	"\fXDSRejection\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +

@@ -217,7 +217,7 @@ type Loss struct {
 	Region string `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	// In Analysis.losses, it is empty for the whole region.
 	Zone string `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
-	// The first that applies of "broken", "overloaded", "unknown" and "ok". Read it through whatif.Ask.
+	// The first that applies of "broken", "overloaded", "unknown" and "ok".
 	Verdict string `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// The services that have endpoints there.
 	Services uint32 `protobuf:"varint,4,opt,name=services,proto3" json:"services,omitempty"`

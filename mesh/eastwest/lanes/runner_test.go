@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/test/support/must"
 )
@@ -23,9 +22,8 @@ type world struct {
 	t       *testing.T
 	catalog *catalog.Catalog
 	eastSeq uint64
-	// eastGateway is east's gateway, if it has one, and eastProtocol the highest protocol of its replica.
-	eastGateway  *catalog.Gateway
-	eastProtocol int
+	// eastGateway is east's gateway, if it has one.
+	eastGateway *catalog.Gateway
 
 	mu       sync.Mutex
 	state    *state.State
@@ -102,7 +100,7 @@ func (w *world) addGateway() {
 
 // export replaces the services of east, and lets the runner react.
 func (w *world) export(sets ...*catalog.EndpointSet) {
-	replica := &catalog.Replica{Name: "a", Region: "east", Network: "other", MaxProtocol: w.eastProtocol}
+	replica := &catalog.Replica{Name: "a", Region: "east", Network: "other"}
 	records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "east-1"}}, {Replica: replica}}
 	if w.eastGateway != nil {
 		spec, _ := json.Marshal(w.eastGateway)
@@ -145,24 +143,19 @@ func TestClientsGetLanesOnceTheRegionHasAGateway(t *testing.T) {
 	})
 }
 
-// A gateway that has the configuration of release 0.7.0 would close every connection of a balancing lane.
-func TestBalancingLanesOpenOnlyWhenTheRemoteRegionIsUpgraded(t *testing.T) {
+func TestBalancingLanesOpenOnlyWhenTheRemoteGatewaySupportsThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.addGateway()
 		defer w.lead()()
 		for _, step := range []struct {
 			name           string
-			protocol       int
 			isReconfigured bool
 			ports          int
 		}{
-			{"before the upgrade", raftprotocol.Handover, false, 0},
-			{"the gateway may still connect to an old replica", raftprotocol.Handover, true, 0},
-			{"the gateway has not connected to the new replica yet", state.Protocol, false, 0},
-			{"after the upgrade", state.Protocol, true, 6},
+			{"its stored record lacks the support", false, 0},
+			{"it has connected again", true, 6},
 		} {
-			w.eastProtocol = step.protocol
 			w.eastGateway = &catalog.Gateway{Address: netip.MustParseAddr("10.0.0.2"), Advertise: []string{"east:7445"}, Balances: step.isReconfigured}
 			w.export(setWithSlots(0, 1, 2, 3, 4, 5))
 			if got := w.catalog.Service(target(0, 0).Service).Backends[0].Lanes.BalancingPorts(80); len(got) != step.ports {

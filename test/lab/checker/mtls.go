@@ -162,7 +162,7 @@ func enrol(ctx context.Context, l *line, name string, lifetime time.Duration) (i
 		if err != nil {
 			return err
 		}
-		made, err = agent.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: name, Role: "viewer", Csr: csr, Ttl: durationpb.New(lifetime), Follows: true})
+		made, err = agent.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: name, Role: "viewer", Csr: csr, Ttl: durationpb.New(lifetime)})
 		return err
 	})
 	if err != nil {

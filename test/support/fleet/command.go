@@ -105,6 +105,16 @@ func (r Result) OK(t testing.TB) Result {
 	return r
 }
 
+// Done ends the test unless the exit code is 0 or 3. With 3, the command has done its work, and reports a finding: an evacuation
+// that a service ignores, or a verdict other than "passed".
+func (r Result) Done(t testing.TB) Result {
+	t.Helper()
+	if r.Code == 3 {
+		return r
+	}
+	return r.OK(t)
+}
+
 // Fails fails the test unless the command failed with the exit code and its error
 // says all of the words.
 func (r Result) Fails(t testing.TB, code int, words ...string) Result {

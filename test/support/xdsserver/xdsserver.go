@@ -105,7 +105,7 @@ func untilTheEnd(t testing.TB, run func(context.Context) error) {
 // Bootstrap is that of a new workload NAMESPACE/ACCOUNT.
 func (s *Server) Bootstrap(workload string) *bootstrap.Config {
 	return &bootstrap.Config{
-		TrustDomain: TrustDomain, Servers: []*pb.XDSServer{{Address: s.Address, ListenerKeepalive: true}}, Node: workload,
+		TrustDomain: TrustDomain, Servers: []*pb.XDSServer{{Address: s.Address}}, Node: workload,
 		Locality: catalog.Locality{Region: Region}, SVID: s.SVID(workload, time.Now()),
 	}
 }

@@ -48,7 +48,7 @@ sidecars are enabled, an injected pod does the same over mTLS. The first step th
 reported.
 
 With --upgrade, it lists instead what you must change before you upgrade the replicas to
-the release of this program. Run it in each region, or with --context for each cluster.`,
+the release of this program.`,
 		Example: "  federator check --wait 2m\n  federator check --probe --probe-resolver system\n  federator check --context us-west --context eu-central --probe",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := probing.validate(cmd.Flags(), a.Connection.Contexts); err != nil {

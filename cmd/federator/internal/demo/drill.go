@@ -102,8 +102,9 @@ func (s *Story) drill(ctx context.Context, socket string, awaitRecovery func(con
 func (s *Story) attemptDrill(ctx context.Context, socket string) (*drillReport, error) {
 	s.drills++
 	id := fmt.Sprintf("story-%d", s.drills)
-	if _, err := s.Federator(ctx, "drill", "plan", "--evacuate", victim, "--strict=false", "--socket", socket); err != nil {
-		return nil, asRefusal(err)
+	// The plan may be unproven. If it is unsafe, the start is refused.
+	if _, err := s.Federator(ctx, "drill", "plan", "--evacuate", victim, "--socket", socket); isFailure(err) {
+		return nil, err
 	}
 	start := time.Now()
 	if _, err := s.Federator(ctx, "drill", "start", "--evacuate", victim, "--id", id, "--reason", "the story",
@@ -125,11 +126,16 @@ func (s *Story) attemptDrill(ctx context.Context, socket string) (*drillReport, 
 	return nil, refusal(fmt.Sprintf("%s: %s", report.Outcome, report.Detail))
 }
 
+// isFailure reports whether a command did not print its result. The exit code 3 only says that the result is not "passed".
+func isFailure(err error) bool {
+	const notPassed = 3
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	return err != nil && (!hasExited || exit.ExitCode() != notPassed)
+}
+
 // asRefusal converts the command's error to a [refusal] if the plan was unsafe.
 func asRefusal(err error) error {
-	const unsafeExitCode, unsafeMessage = 3, "the plan of this drill is unsafe"
-	exit, ok := errors.AsType[*exec.ExitError](err)
-	if ok && (exit.ExitCode() == unsafeExitCode || strings.Contains(err.Error(), unsafeMessage)) {
+	if strings.Contains(err.Error(), "the plan of this drill is unsafe") {
 		return refusal(err.Error())
 	}
 	return err
@@ -158,8 +164,8 @@ func (s *Story) awaitReport(ctx context.Context, socket, id string, done func(*d
 	defer cancel()
 	report := &drillReport{}
 	return report, s.await(ctx, "the regions to report their DNS answers", func() error {
-		out, err := s.runUnrecorded(ctx, "drill", "report", id, "--strict=false", "-o", "json", "--socket", socket)
-		if err != nil {
+		out, err := s.runUnrecorded(ctx, "drill", "report", id, "-o", "json", "--socket", socket)
+		if isFailure(err) {
 			return err
 		}
 		*report = drillReport{}
@@ -220,7 +226,7 @@ func (d *drillReport) measurement() measurement {
 
 func (s *Story) saveHTMLReport(ctx context.Context, socket, id string) error {
 	path := filepath.Join(s.dir, "drill-report.html")
-	if _, err := s.Federator(ctx, "drill", "report", id, "--strict=false", "-o", "html", "--file", path, "--socket", socket); err != nil {
+	if _, err := s.Federator(ctx, "drill", "report", id, "-o", "html", "--file", path, "--socket", socket); isFailure(err) {
 		return err
 	}
 	page, err := os.Stat(path)

@@ -102,7 +102,6 @@ func (a *app) drillPlanCmd() *cobra.Command {
 	var scope scopeFlags
 	var hold time.Duration
 	var probing probe
-	var strict bool
 	cmd := &cobra.Command{
 		Use: "plan --evacuate REGION[/ZONE]", Short: "Show where traffic would go and what would break",
 		Args:    usage.Args(cobra.NoArgs),
@@ -130,19 +129,18 @@ func (a *app) drillPlanCmd() *cobra.Command {
 					return err
 				}
 				a.AmendPlan(ctx, &a.Connection, r)
-				return a.showPlan(r, strict)
+				return a.showPlan(r)
 			})
 		},
 	}
 	scope.add(cmd)
 	cmd.Flags().DurationVar(&hold, "hold", defaultHold, "how long traffic would stay away, which a DNS provider must be able to follow")
 	probing.add(cmd)
-	cmd.Flags().BoolVar(&strict, "strict", true, "if false, exit with 0 also if the plan is unproven")
 	return cmd
 }
 
-// showPlan prints a plan and returns [cli.ErrProblems] if it is unsafe, or if strict is true and it is not known to be safe.
-func (a *app) showPlan(r *pb.PlanDrillResponse, strict bool) (err error) {
+// showPlan prints a plan and returns [cli.ErrProblems] unless it is known to be safe.
+func (a *app) showPlan(r *pb.PlanDrillResponse) (err error) {
 	var plan drill.Plan
 	if err := json.Unmarshal(r.GetPlan(), &plan); err != nil {
 		return fmt.Errorf("cannot decode the agent's plan: %w; the agent may run another version, see \"federator version --agent\"", err)
@@ -152,7 +150,7 @@ func (a *app) showPlan(r *pb.PlanDrillResponse, strict bool) (err error) {
 	} else {
 		err = a.Print(r, func(p *output.Printer) { printPlan(p, &plan) })
 	}
-	if err == nil && (len(r.GetUnsafe()) > 0 || strict && plan.Verdict != drill.PlanSafe) {
+	if err == nil && (len(r.GetUnsafe()) > 0 || plan.Verdict != drill.PlanSafe) {
 		return cli.ErrProblems
 	}
 	return err

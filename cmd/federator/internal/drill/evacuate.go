@@ -33,12 +33,12 @@ const planTimeout = time.Second
 const closeConnectionsUsage = "make machines close kept connections between two calls; that ends an open transaction"
 
 type evacuateFlags struct {
-	cluster, service, reason         string
-	percent                          uint32
-	duration, ramp, returnTime       time.Duration
-	stop, force, dryRun, strict, yes bool
-	closeConnections                 bool
-	probing                          probe
+	cluster, service, reason   string
+	percent                    uint32
+	duration, ramp, returnTime time.Duration
+	stop, force, dryRun, yes   bool
+	closeConnections           bool
+	probing                    probe
 }
 
 func (a *app) evacuateCmd() *cobra.Command {
@@ -62,7 +62,7 @@ is 3, and the evacuation is in effect for the others.`,
   federator evacuate us-west --cluster west-2 --percent 25 --ramp 5m --return 10m --for 1h
   federator evacuate us-west --stop`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			noFlags := f == evacuateFlags{percent: 100, strict: true}
+			noFlags := f == evacuateFlags{percent: 100}
 			switch {
 			case len(args) == 0 && !noFlags:
 				return usage.Errorf("REGION is missing: the region to evacuate or restore; see federator evacuate --help")
@@ -97,7 +97,6 @@ is 3, and the evacuation is in effect for the others.`,
 	flags.DurationVar(&f.ramp, "ramp", 0, "move the traffic away gradually, over this time")
 	flags.DurationVar(&f.returnTime, "return", 0, "move the traffic back gradually, over this time; also with --stop")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show where the traffic would go; the exit code is 3 unless that plan passes")
-	flags.BoolVar(&f.strict, "strict", true, "if false, exit with 0 also if a service stays, or if the result of --dry-run is unproven")
 	flags.BoolVar(&f.yes, "yes", false, "weaken or end the evacuation of another operator without asking")
 	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail")
 	flags.BoolVar(&f.stop, "stop", false, "end the evacuation now")
@@ -208,7 +207,7 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 		}
 		showStarted(p, started)
 	})
-	if err == nil && f.strict && started.GetIgnored() != "" { // a script must not go on to switch the place off
+	if err == nil && started.GetIgnored() != "" { // a script must not go on to switch the place off
 		return cli.ErrProblems
 	}
 	return err
@@ -256,7 +255,7 @@ func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsCli
 			}
 		})
 	}
-	if err == nil && (len(unsafe) > 0 || f.strict && plan.Verdict != drill.PlanSafe) {
+	if err == nil && (len(unsafe) > 0 || plan.Verdict != drill.PlanSafe) {
 		return cli.ErrProblems
 	}
 	return err

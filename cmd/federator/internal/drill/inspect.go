@@ -104,7 +104,6 @@ func (a *app) fetchReport(ctx context.Context, agent pb.OperatorClient, id strin
 
 func (a *app) drillReportCmd() *cobra.Command {
 	var file string
-	var strict bool
 	cmd := &cobra.Command{
 		Use: "report [ID]", Short: "Print the report of a drill, by default the newest", Args: usage.Args(cobra.MaximumNArgs(1)),
 		Long:        `Print the report of a drill, by default the newest. The exit code is 3 unless its verdict is "passed".`,
@@ -119,7 +118,7 @@ func (a *app) drillReportCmd() *cobra.Command {
 				if err := a.writeReport(r, file); err != nil {
 					return err
 				}
-				if strict && r.GetVerdict() != string(drill.Passed) {
+				if r.GetVerdict() != string(drill.Passed) {
 					return cli.ErrProblems
 				}
 				return nil
@@ -127,7 +126,6 @@ func (a *app) drillReportCmd() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "write the report to this file instead of standard output")
-	cmd.Flags().BoolVar(&strict, "strict", true, "if false, exit with 0 whatever the verdict")
 	return cmd
 }
 

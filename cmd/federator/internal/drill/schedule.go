@@ -37,7 +37,7 @@ func (a *app) scheduleListCmd() *cobra.Command {
 }
 
 func (a *app) scheduleRunCmd() *cobra.Command {
-	var force, wait, strict bool
+	var force, wait bool
 	cmd := &cobra.Command{
 		Use: "run NAME", Short: "Start a schedule's drill now", Args: usage.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,11 +48,10 @@ func (a *app) scheduleRunCmd() *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			return a.reportStart(cmd.Context(), started, wait, strict)
+			return a.reportStart(cmd.Context(), started, wait)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "start even if the plan is unsafe; recorded in the audit trail")
 	cmd.Flags().BoolVar(&wait, "wait", false, "show progress until the drill ends")
-	cmd.Flags().BoolVar(&strict, "strict", true, strictWaitUsage)
 	return cmd
 }

@@ -36,7 +36,7 @@ type startFlags struct {
 
 func (a *app) drillStartCmd() *cobra.Command {
 	var f startFlags
-	var wait, strict bool
+	var wait bool
 	cmd := &cobra.Command{
 		Use: "start --evacuate REGION[/ZONE]", Short: "Start a drill if its plan is safe", Args: usage.Args(cobra.NoArgs),
 		Long: `Start a drill. The regions vote on it first. If a majority approves, traffic moves away
@@ -57,9 +57,6 @@ has failed or has proven nothing, and 1 if it was refused, stopped or interrupte
 			if err != nil {
 				return usage.Wrap(err)
 			}
-			if cmd.Flags().Changed("strict") && !wait {
-				return usage.Errorf("--strict requires --wait; or run it afterwards: federator drill report")
-			}
 			var started *pb.DrillInfo
 			if err := a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) (err error) {
 				started, err = agent.StartDrill(ctx, &pb.StartDrillRequest{Spec: spec})
@@ -67,13 +64,12 @@ has failed or has proven nothing, and 1 if it was refused, stopped or interrupte
 			}); err != nil {
 				return err
 			}
-			return a.reportStart(cmd.Context(), started, wait, strict)
+			return a.reportStart(cmd.Context(), started, wait)
 		},
 	}
 	f.scopeFlags.add(cmd)
 	f.add(cmd)
 	cmd.Flags().BoolVar(&wait, "wait", false, "show progress until the drill ends")
-	cmd.Flags().BoolVar(&strict, "strict", true, strictWaitUsage)
 	return cmd
 }
 
@@ -153,7 +149,7 @@ func (f *startFlags) callBudget(cmd *cobra.Command) (budget catalog.CallBudget, 
 }
 
 // reportStart prints that a drill has started. With wait, it shows progress until the drill ends.
-func (a *app) reportStart(ctx context.Context, d *pb.DrillInfo, wait, strict bool) error {
+func (a *app) reportStart(ctx context.Context, d *pb.DrillInfo, wait bool) error {
 	if !wait {
 		return a.Print(d, func(p *output.Printer) {
 			p.Line("drill %s was submitted: %s of %s; it begins when the regions have approved it", d.GetId(), kindNoun(d.GetKind()), d.GetScope())
@@ -161,5 +157,5 @@ func (a *app) reportStart(ctx context.Context, d *pb.DrillInfo, wait, strict boo
 			p.Line("end it:   federator drill stop %s", d.GetId())
 		})
 	}
-	return a.follow(ctx, d, strict)
+	return a.follow(ctx, d)
 }

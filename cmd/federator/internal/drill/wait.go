@@ -18,8 +18,7 @@ import (
 )
 
 const (
-	strictWaitUsage = "if false, --wait exits with 0 also if the drill has proven nothing"
-	pollInterval    = 500 * time.Millisecond
+	pollInterval = 500 * time.Millisecond
 	// unreachableTimeout is how long --wait tolerates an unreachable agent, which may be restarting.
 	unreachableTimeout = 30 * time.Second
 	// samplesTimeout is how long --wait waits after a drill for the regions' samples, besides the time in which they watch its calls.
@@ -27,7 +26,7 @@ const (
 )
 
 // follow implements --wait. It prints a drill's progress, and fails unless the drill passes.
-func (a *app) follow(ctx context.Context, d *pb.DrillInfo, strict bool) error {
+func (a *app) follow(ctx context.Context, d *pb.DrillInfo) error {
 	progress := progressPrinter{printf: func(format string, args ...any) { fmt.Fprintf(a.Out, format+"\n", args...) }}
 	if a.MachineReadable() {
 		progress.printf = func(string, ...any) {}
@@ -55,7 +54,7 @@ func (a *app) follow(ctx context.Context, d *pb.DrillInfo, strict bool) error {
 	}
 	switch catalog.DrillOutcome(d.GetOutcome()) {
 	case catalog.OutcomeSucceeded:
-		return a.awaitObjective(ctx, d.GetId(), strict, &progress)
+		return a.awaitObjective(ctx, d.GetId(), &progress)
 	case catalog.OutcomeAborted: // the drill has found what it was looking for
 		return fmt.Errorf("the drill did not complete: %s%w", outcomeText(d), cli.ErrProblems)
 	}
@@ -72,7 +71,7 @@ func (a *app) getDrill(ctx context.Context, id string) (d *pb.DrillInfo, err err
 
 // awaitObjective prints the verdict. That is known only when each region has watched the calls after the return, and has sent its
 // samples, which record where its clients were sent during the drill.
-func (a *app) awaitObjective(ctx context.Context, id string, strict bool, progress *progressPrinter) error {
+func (a *app) awaitObjective(ctx context.Context, id string, progress *progressPrinter) error {
 	watchAfter := catalog.DefaultWatchAfter
 	for began := time.Now(); ; {
 		report, err := a.getReport(ctx, id)
@@ -92,7 +91,7 @@ func (a *app) awaitObjective(ctx context.Context, id string, strict bool, progre
 				progress.printf("  %s", reason)
 			}
 			progress.printf("verdict: %s; for details: federator drill report %s", report.Verdict, id)
-			if report.Verdict == drill.Failed || strict && report.Verdict != drill.Passed {
+			if report.Verdict != drill.Passed {
 				return cli.ErrProblems
 			}
 			return nil

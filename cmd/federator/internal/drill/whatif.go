@@ -21,7 +21,6 @@ import (
 
 func (a *app) whatIfCmd() *cobra.Command {
 	request := &whatifpb.AnalyzeRequest{}
-	var strict bool
 	var probing probe
 	cmd := &cobra.Command{
 		Use: "what-if [REGION[/ZONE]...]", Short: "Show what the loss of a region, a zone or a cluster would do", Args: usage.Args(cobra.ArbitraryArgs),
@@ -56,13 +55,13 @@ unproven, or if something is down already.`,
 				return err
 			}
 			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-				r, err := whatif.Ask(ctx, conn, request)
+				r, err := whatifpb.NewWhatIfClient(conn).Analyze(ctx, request)
 				if err != nil {
 					return err
 				}
 				probing.amendAnalysis(r)
 				err = a.Print(r, func(p *output.Printer) { printAnalysis(p, r, len(args)+len(request.Clusters) > 0) })
-				if err == nil && (slices.ContainsFunc(allLosses(r), isHarmful) || strict && !isProven(r)) {
+				if err == nil && !isProven(r) {
 					return cli.ErrProblems
 				}
 				return err
@@ -73,7 +72,6 @@ unproven, or if something is down already.`,
 	cmd.Flags().StringSliceVar(&request.Clusters, "cluster", nil, "a cluster that is lost; repeatable")
 	probing.add(cmd)
 	cmd.Flags().Float64Var(&request.Factor, "factor", 1, "multiply all demand by this, to ask about a peak")
-	cmd.Flags().BoolVar(&strict, "strict", true, "if false, exit with 0 also if a result is unproven, or something is down already")
 	return cmd
 }
 

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"path"
@@ -12,11 +13,7 @@ import (
 	"github.com/federator/federator/dataplane/tunnel"
 )
 
-const (
-	adminUsage = "a loopback [IP:]PORT for Envoy's admin interface, which every local user can then use (default: a socket in --sds-dir)"
-	// formerAdmin is the admin interface in a bootstrap that release 0.7 has printed.
-	formerAdmin = "127.0.0.1:7448"
-)
+const adminUsage = "a loopback [IP:]PORT for Envoy's admin interface, which every local user can then use (default: a socket in --sds-dir)"
 
 // chooseAdmin returns the port that --admin asks for, or zero if Envoy uses the socket.
 func (a *app) chooseAdmin(flag, socket string) (netip.AddrPort, error) {
@@ -50,7 +47,8 @@ func findAdmin(flag string) (string, error) {
 	}
 	switch len(sockets) {
 	case 0:
-		return formerAdmin, nil
+		return "", errors.New("found no admin socket of a gateway; run this command on the gateway's machine, " +
+			"or pass --admin if its bootstrap has an admin port")
 	case 1:
 		return sockets[0], nil
 	}
@@ -69,7 +67,7 @@ func parseAdmin(text string) (netip.AddrPort, error) {
 	isLanePort := port >= catalog.FirstLanePort && port <= catalog.LastLanePort // these forward to other networks
 	switch {
 	case err != nil || port == 0:
-		return at, usage.Errorf("--admin %q: expected PORT or IP:PORT, for example %s", text, formerAdmin)
+		return at, usage.Errorf("--admin %q: expected PORT or IP:PORT, for example 127.0.0.1:7448", text)
 	case !at.Addr().IsLoopback():
 		return at, usage.Errorf("--admin %s: expected a loopback address, because Envoy's admin interface has no authentication", at)
 	case isFixedPort || isLanePort:

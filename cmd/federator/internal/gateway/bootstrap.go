@@ -150,7 +150,7 @@ func (a *app) findReplicas(ctx context.Context, b *bootstrap.Config) (identity.I
 	}
 	id, err := identity.ParseIDString(b.Servers[0].GetGatewayIdentity())
 	if err != nil {
-		return id, fmt.Errorf("replica %s does not serve gateways; upgrade it first", output.Sanitize(b.Servers[0].GetReplica()))
+		return id, fmt.Errorf("replica %s does not serve gateways", output.Sanitize(b.Servers[0].GetReplica()))
 	}
 	// Replicas in other clusters of the region can have another namespace, and would refuse the gateway.
 	b.Servers = slices.DeleteFunc(b.Servers, func(s *pb.XDSServer) bool {

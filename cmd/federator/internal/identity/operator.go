@@ -74,8 +74,7 @@ func enrolOperator(ctx context.Context, agent pb.OperatorClient, name, role stri
 	if err != nil {
 		return nil, err
 	}
-	// Follows says that this client fetches newer trust lists by itself, so a replica of 0.7.0 delays no rotation for it.
-	r, err := agent.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: name, Role: role, Csr: csr, Ttl: durationpb.New(ttl), Follows: true})
+	r, err := agent.CreateOperator(ctx, &pb.CreateOperatorRequest{Name: name, Role: role, Csr: csr, Ttl: durationpb.New(ttl)})
 	if err != nil {
 		return nil, err
 	}

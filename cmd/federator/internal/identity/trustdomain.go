@@ -38,7 +38,7 @@ func (a *app) trustDomainAddCmd() *cobra.Command {
 	cmd := a.Ask("add NAME", "Trust a foreign trust domain, and distribute its bundle to workloads", cobra.ExactArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (_ proto.Message, _ output.Show, err error) {
 			request.Name = domainName(args[0])
-			if err := bundle.ValidateWorkloads(request.GetWorkloads()); err != nil { // a replica of release 0.7 would not refuse it
+			if err := bundle.ValidateWorkloads(request.GetWorkloads()); err != nil {
 				return nil, nil, usage.Errorf("--for: %v", err)
 			}
 			if request.Bundle, err = a.readOptionalBundle(bundleFile); err != nil {
