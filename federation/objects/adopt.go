@@ -102,16 +102,29 @@ func ownAcksOnly(s *state.State, holder string, copies []catalog.Object) {
 	}
 }
 
-// mayAdopt reports whether to store a copy from the region holder, which may only be relaying another region's write. The
-// verdict is Counts if the copy is accepted, and Untrusted if its writer is not trusted for this kind of object.
+// mayAdopt reports whether to store a copy from the region holder, which may only be relaying another region's write.
 func (d *Reconciler) mayAdopt(holder string, o catalog.Object) bool {
 	var known bool
 	d.Region.Read(func(s *state.State) { known = s.HasTombstone(o) })
-	view, self := d.Members.Catalog, d.Members.Self.Region
+	// The copy of a known tombstone may add acknowledgements, even if its writer no longer lists it.
+	return known || isAdoptable(d.Members.Catalog, d.Members.Self.Region, holder, o)
+}
+
+// authorship is the part of the catalog that judges copies. Its answers may change between two calls.
+type authorship interface {
+	Signs(region string) bool
+	Verdict(holder string, o *catalog.Object) catalog.Verdict
+	Object(key catalog.ObjectKey) *catalog.Object
+}
+
+// isAdoptable decides about a copy that the region self does not have yet. The verdict is Counts if the copy is accepted, and
+// Untrusted if its writer is not trusted for this kind of object.
+func isAdoptable(view authorship, self, holder string, o catalog.Object) bool {
+	// A taint of this region's CA makes Signs false, and it may arrive at any moment. So Signs is read before the verdict. In the
+	// other order, a forgery would get its verdict while the stolen key is valid, and then pass for a write that the region has lost.
+	hasAllOwnWrites := o.Version.Region == self && view.Signs(self)
 	switch verdict := view.Verdict(holder, &o); {
-	case known: // the copy may add acknowledgements to a tombstone, even if its writer no longer lists it
-		return true
-	case o.Version.Region == self && view.Signs(self):
+	case hasAllOwnWrites:
 		// Refuse a copy that names this region as its writer. The region already has all that it wrote, so the copy may be forged with a
 		// stolen key. If it were adopted, the region would sign it with its next key, and so make the forgery valid.
 		return false
