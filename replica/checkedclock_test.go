@@ -22,8 +22,7 @@ import (
 // TestLeadersUseTheCheckedClock sets the clocks of all replicas ahead. Code that reads time.Now instead of the replica's clock then
 // sees what it would see on a leader whose machine is behind the majority.
 func TestLeadersUseTheCheckedClock(t *testing.T) {
-	suite.Long.Require(t)
-	t.Setenv("GOGC", "100")
+	suite.Full.Require(t)
 	for name, play := range map[string]func(*simFederation){
 		"a drill lasts as long as planned": func(f *simFederation) {
 			f.startDrill(f.node(1, 1), f.regions[1])
@@ -42,7 +41,7 @@ func TestLeadersUseTheCheckedClock(t *testing.T) {
 			f.split(allPackets, east.home.number)
 			f.wait(20 * time.Second)
 			f.filters = nil
-			f.network.SetFilter(func(virtualnet.Packet) bool { return false })
+			f.t.network.SetFilter(func(virtualnet.Packet) bool { return false })
 			f.wait(20 * time.Second)
 			recovered := func(h catalog.Hold) bool { return h.Region == "r2" && !h.Recovered.IsZero() }
 			if holds := west.catalog.Service(webService).Holds; !slices.ContainsFunc(holds, recovered) {

@@ -57,89 +57,96 @@ func TestDataDirLockIsReleasedDespiteInheritedDescriptor(t *testing.T) {
 
 // A complete restore must not be overwritten, but an interrupted one can be run again, and the replica then starts.
 func TestRestoreCanBeRepeatedAfterInterruption(t *testing.T) {
-	west := startFirstReplica(t, "us-west", "a", noServices)
-	key, err := identity.NewSealKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := west.backup(t, key.Recipient())
-	p := newPlace(t, "us-west", "z")
-	dir := datadir.Dir(p.DataDir)
-	restore := func() error {
-		f, err := os.Open(path)
+	t.Parallel()
+	inVirtualTime(t, func(t *testbed) {
+		west := startFirstReplica(t, "us-west", "a", noServices)
+		key, err := identity.NewSealKey()
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer f.Close()
-		_, err = Restore(RestoreOptions{Place: p, Archive: f, Key: key.Secret()})
-		return err
-	}
-	if err := restore(); err != nil {
-		t.Fatal(err)
-	}
-	if err := restore(); err == nil {
-		t.Fatal("a second restore overwrote a complete one")
-	}
-	// A restore that was killed leaves its mark file behind, with or without replica.json. The mark allows another restore.
-	for _, killed := range []string{"before replica.json", "after replica.json"} {
-		if err := datadir.WriteFile(dir.RestoreMark(), nil); err != nil {
-			t.Fatal(err)
-		}
-		if killed == "before replica.json" {
-			if err := os.Remove(dir.ReplicaFile()); err != nil {
+		path := west.backup(t, key.Recipient())
+		p := newPlace(t, "us-west", "z")
+		dir := datadir.Dir(p.DataDir)
+		restore := func() error {
+			f, err := os.Open(path)
+			if err != nil {
 				t.Fatal(err)
 			}
-		} else if err := dir.Restored(); err == nil {
-			t.Fatal("an interrupted restore was accepted as complete")
+			defer f.Close()
+			_, err = Restore(RestoreOptions{Place: p, Archive: f, Key: key.Secret()})
+			return err
 		}
 		if err := restore(); err != nil {
-			t.Fatalf("killed %s: %v", killed, err)
+			t.Fatal(err)
 		}
-	}
-	_ = west.stop()
-	start(t, p, noServices)
+		if err := restore(); err == nil {
+			t.Fatal("a second restore overwrote a complete one")
+		}
+		// A restore that was killed leaves its mark file behind, with or without replica.json. The mark allows another restore.
+		for _, killed := range []string{"before replica.json", "after replica.json"} {
+			if err := datadir.WriteFile(dir.RestoreMark(), nil); err != nil {
+				t.Fatal(err)
+			}
+			if killed == "before replica.json" {
+				if err := os.Remove(dir.ReplicaFile()); err != nil {
+					t.Fatal(err)
+				}
+			} else if err := dir.Restored(); err == nil {
+				t.Fatal("an interrupted restore was accepted as complete")
+			}
+			if err := restore(); err != nil {
+				t.Fatalf("killed %s: %v", killed, err)
+			}
+		}
+		_ = west.stop()
+		start(t, p, noServices)
+	})
 }
 
 // A replica that is stopped right after it has left must already have recorded that in its data directory.
 func TestLeaveMarksInterruptedReplica(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", noServices)
-	b := west.admit(t, "us-west", "b", noServices)
-	b.departure.finishLeaving()
-	if err := b.stop(); err != nil && !errors.Is(err, ErrLeft) {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(b.dir.LeftMark()); err != nil {
-		t.Fatalf("expected the mark: %v", err)
-	}
+	inVirtualTime(t, func(t *testbed) {
+		west := startFirstReplica(t, "us-west", "a", noServices)
+		b := west.admit(t, "us-west", "b", noServices)
+		b.departure.finishLeaving()
+		if err := b.stop(); err != nil && !errors.Is(err, ErrLeft) {
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(b.dir.LeftMark()); err != nil {
+			t.Fatalf("expected the mark: %v", err)
+		}
+	})
 }
 
 // An interrupted init leaves the initial state of a region behind. If a later join kept it, the replica would start a Raft group
 // of its own.
 func TestJoinDiscardsInterruptedInit(t *testing.T) {
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", noServices)
-	p := newPlace(t, "us-west", "b")
-	if _, err := Init(InitOptions{Place: p, TrustDomain: "other.example"}); err != nil {
-		t.Fatal(err)
-	}
-	dir := datadir.Dir(p.DataDir)
-	if err := os.Remove(dir.ReplicaFile()); err != nil { // init writes this file last
-		t.Fatal(err)
-	}
-	if _, err := Join(t.Context(), JoinOptions{Place: p, Token: west.joinToken(t)}); err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range []string{dir.FoundingFile(), dir.SealedCA()} {
-		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("expected %s to be gone, found %v", path, err)
+	inVirtualTime(t, func(t *testbed) {
+		west := startFirstReplica(t, "us-west", "a", noServices)
+		p := newPlace(t, "us-west", "b")
+		if _, err := Init(InitOptions{Place: p, TrustDomain: "other.example"}); err != nil {
+			t.Fatal(err)
 		}
-	}
-	b := start(t, p, noServices)
-	await.True(t, waitTimeout, "b follows a and knows the region", func() bool {
-		leader, ok := b.region.Leader()
-		followsA := ok && leader == west.info.Replica.RaftID()
-		knowsBothReplicas := b.region.Registered("a") && b.region.Registered("b")
-		return followsA && knowsBothReplicas && b.region.About().Epoch == 1
+		dir := datadir.Dir(p.DataDir)
+		if err := os.Remove(dir.ReplicaFile()); err != nil { // init writes this file last
+			t.Fatal(err)
+		}
+		if _, err := Join(t.Context(), JoinOptions{Place: p, Token: west.joinToken(t)}); err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range []string{dir.FoundingFile(), dir.SealedCA()} {
+			if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+				t.Errorf("expected %s to be gone, found %v", path, err)
+			}
+		}
+		b := start(t, p, noServices)
+		await.True(t, waitTimeout, "b follows a and knows the region", func() bool {
+			leader, ok := b.region.Leader()
+			followsA := ok && leader == west.info.Replica.RaftID()
+			knowsBothReplicas := b.region.Registered("a") && b.region.Registered("b")
+			return followsA && knowsBothReplicas && b.region.About().Epoch == 1
+		})
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/test/support/await"
-	"github.com/federator/federator/test/support/suite"
+	"github.com/federator/federator/test/support/must"
 )
 
 // threeRegions is a federation of three regions that each serve shop/checkout. The endpoint in eu-central has a health check, which
@@ -25,7 +25,7 @@ type threeRegions struct {
 }
 
 // checkedServices writes a services file whose health check connects to the listener.
-func checkedServices(t *testing.T, l net.Listener) string {
+func checkedServices(t *testbed, l net.Listener) string {
 	t.Helper()
 	host, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {
@@ -40,14 +40,11 @@ func checkedServices(t *testing.T, l net.Listener) string {
 	return path
 }
 
-func newThreeRegions(t *testing.T) threeRegions {
+func newThreeRegions(t *testbed) threeRegions {
 	t.Helper()
 	fed := threeRegions{west: startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))}
-	var err error
-	if fed.workload, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = fed.workload.Close() })
+	fed.workload = t.listen(freeAddress(t))
+	serve(fed.workload)
 	fed.eu = fed.west.admit(t, "eu-central", "a", checkedServices(t, fed.workload))
 	fed.asia = fed.west.admit(t, "asia-east", "a", writeServices(t, "127.0.0.31"))
 	for _, a := range fed.all() {
@@ -75,7 +72,7 @@ func drillFor(a *agent, id, scope string, hold time.Duration) catalog.Drill {
 	}
 }
 
-func (a *agent) startDrill(t *testing.T, d catalog.Drill) {
+func (a *agent) startDrill(t *testbed, d catalog.Drill) {
 	t.Helper()
 	if _, err := a.region.Propose(t.Context(), a.region.Meta(), &state.StartDrill{Drill: d}); err != nil {
 		t.Fatal(err)
@@ -92,27 +89,25 @@ func (a *agent) view(id string) *catalog.DrillView {
 const untilStopped = 10 * time.Minute
 
 // awaitEverywhere waits until ok accepts every region's view of the drill.
-func (fed threeRegions) awaitEverywhere(t *testing.T, within time.Duration, id, what string, ok func(*agent, *catalog.DrillView) bool) {
+func (fed threeRegions) awaitEverywhere(t *testbed, within time.Duration, id, what string, ok func(*agent, *catalog.DrillView) bool) {
 	t.Helper()
 	for _, a := range fed.all() {
 		await.True(t, within, a.info.Replica.Region+": "+what, func() bool { return ok(a, a.view(id)) })
 	}
 }
 
-// awaitDuringDrill waits until ok accepts every agent's view of a drill. It returns false if the drill ends first.
-func awaitDuringDrill(t *testing.T, id string, agents []*agent, ok func(*agent, *catalog.DrillView) bool) (all bool) {
+// awaitDuringDrill waits until ok accepts every agent's view of a drill. It ends the test if the drill ends first.
+func awaitDuringDrill(t *testbed, id, what string, agents []*agent, ok func(*agent, *catalog.DrillView) bool) {
 	t.Helper()
 	for _, a := range agents {
-		await.True(t, longTimeout, a.info.Replica.Region+": the end of drill "+id, func() bool {
-			over := a.view(id).State == catalog.DrillEnded
-			all = ok(a, a.view(id))
-			return all || over
+		await.True(t, longTimeout, a.info.Replica.Region+": "+what, func() bool {
+			v := a.view(id)
+			if v.State == catalog.DrillEnded {
+				t.Fatalf("waiting for %s in %s: the drill has ended as %s: %s", what, a.info.Replica.Region, v.Outcome, v.Detail)
+			}
+			return ok(a, v)
 		})
-		if !all {
-			return false
-		}
 	}
-	return true
 }
 
 // longTimeout is the timeout for a drill to end, or for three replicas to become voters. It allows for changes of the leader, each of
@@ -120,7 +115,7 @@ func awaitDuringDrill(t *testing.T, id string, agents []*agent, ok func(*agent, 
 const longTimeout = 3 * time.Minute
 
 // awaitSettled waits until a drill has ended everywhere and every region has released its vote.
-func (fed threeRegions) awaitSettled(t *testing.T, id string) {
+func (fed threeRegions) awaitSettled(t *testbed, id string) {
 	t.Helper()
 	fed.awaitEverywhere(t, longTimeout, id, "it has ended, and every vote is free", func(a *agent, v *catalog.DrillView) bool {
 		free := true
@@ -144,84 +139,70 @@ func ended(outcome catalog.DrillOutcome) func(*agent, *catalog.DrillView) bool {
 	}
 }
 
-// The drills of this test run one after another in the same federation. The first runs to its end, and the subtests cover the
-// other ways in which a drill can end.
+// The drills of this test run one after another in the same federation. They cover the ways in which a drill can end.
 func TestDrillAcrossThreeRegions(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	fed := newThreeRegions(t)
-	// retryIfTooSlow takes the drill's name and hold, and repeats the scenario with twice the hold if the machine was too slow.
-	retryIfTooSlow(t, "first", 5*time.Second, fed.runToEnd)
-	t.Run("another may follow, and any region stops it", func(t *testing.T) {
-		fed.eu.startDrill(t, drillFor(fed.eu, "second", "us-west", untilStopped))
-		fed.awaitEverywhere(t, waitTimeout, "second", "it runs, and has every vote", func(a *agent, v *catalog.DrillView) bool {
-			b := v.Ballot("asia-east")
-			return isHolding(a, v) && b != nil && b.Granted
+	inVirtualTime(t, func(t *testbed) {
+		fed := newThreeRegions(t)
+		t.step("it runs to its end", fed.runToEnd)
+		t.step("another may follow, and any region stops it", func(t *testbed) {
+			fed.eu.startDrill(t, drillFor(fed.eu, "second", "us-west", untilStopped))
+			fed.awaitEverywhere(t, waitTimeout, "second", "it runs, and has every vote", func(a *agent, v *catalog.DrillView) bool {
+				b := v.Ballot("asia-east")
+				return isHolding(a, v) && b != nil && b.Granted
+			})
+			err := fed.asia.drills.Propose(t.Context(), &state.StartDrill{Drill: drillFor(fed.asia, "third", "eu-central", untilStopped)})
+			if !errors.Is(err, state.ErrConflict) || !strings.Contains(err.Error(), "second") {
+				t.Fatalf("expected a refusal that names the other drill, found %v", err)
+			}
+			if err := fed.asia.drills.Propose(t.Context(), &state.MarkBallot{Drill: "second", End: &catalog.DrillEnd{
+				Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "tester", At: time.Now(),
+			}}); err != nil {
+				t.Fatal(err)
+			}
+			fed.awaitEverywhere(t, waitTimeout, "second", "it is stopped", ended(catalog.OutcomeStopped))
 		})
-		err := fed.asia.drills.Propose(t.Context(), &state.StartDrill{Drill: drillFor(fed.asia, "third", "eu-central", untilStopped)})
-		if !errors.Is(err, state.ErrConflict) || !strings.Contains(err.Error(), "second") {
-			t.Fatalf("expected a refusal that names the other drill, found %v", err)
-		}
-		if err := fed.asia.drills.Propose(t.Context(), &state.MarkBallot{Drill: "second", End: &catalog.DrillEnd{
-			Outcome: catalog.OutcomeStopped, Reason: "enough", Actor: "tester", At: time.Now(),
-		}}); err != nil {
-			t.Fatal(err)
-		}
-		fed.awaitEverywhere(t, waitTimeout, "second", "it is stopped", ended(catalog.OutcomeStopped))
+		t.step("a drill is extended", fed.extend)
+		t.step("a real failure ends it everywhere", fed.abortOnFailure)
+		t.step("without a majority it is refused, and says why", fed.refuse)
 	})
-	t.Run("a drill is extended", func(t *testing.T) { retryIfTooSlow(t, "longer", 4*time.Second, fed.extend) })
-	t.Run("a real failure ends it everywhere", func(t *testing.T) { fed.abortOnFailure(t) })
-	t.Run("without a majority it is refused, and says why", func(t *testing.T) { fed.refuse(t) })
 }
 
-// runToEnd runs a drill from start to end. Like every scenario for retryIfTooSlow, it returns what went wrong, or "".
-func (fed threeRegions) runToEnd(t *testing.T, id string, hold time.Duration) (failure string) {
-	begun := time.Now()
-	d := drillFor(fed.west, id, "us-west", hold)
+// runToEnd runs a drill from start to end.
+func (fed threeRegions) runToEnd(t *testbed) {
+	const id = "first"
+	d := drillFor(fed.west, id, "us-west", 5*time.Second)
 	d.Shape.Ramp = catalog.Duration(time.Second)
 	fed.west.startDrill(t, d)
-	seen := awaitDuringDrill(t, id, fed.all(), isHolding)
-	t.Logf("held everywhere: %v, %s after the start, of which the ramp takes 1s", seen, time.Since(begun))
+	awaitDuringDrill(t, id, "the traffic to leave", fed.all(), isHolding)
 	fed.awaitSettled(t, id)
-	if v := fed.asia.view(id); !seen || v.Outcome != catalog.OutcomeSucceeded {
-		return fmt.Sprintf("its traffic was seen to have left everywhere: %v; it %s: %s", seen, v.Outcome, v.Detail)
-	}
 	fed.awaitEverywhere(t, waitTimeout, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
-	for _, a := range fed.all() {
-		err := await.Poll(t.Context(), waitTimeout, func() error {
-			v := a.view(id)
+	fed.awaitEverywhere(t, waitTimeout, id, "every region has granted it, acknowledged every phase and released its vote",
+		func(_ *agent, v *catalog.DrillView) bool {
 			ok := len(v.Ballots) == 3
 			for _, b := range v.Ballots {
 				ok = ok && b.Granted && b.Released && len(b.Acks) == 3
 			}
-			if !ok {
-				return fmt.Errorf("not every region granted it, acknowledged every phase and released its vote: %+v", v.Ballots)
-			}
-			return nil
+			return ok
 		})
-		if err != nil {
-			return err.Error()
-		}
-	}
-	return ""
 }
 
 // extend runs a drill and extends its hold by 3s. The drill must then take at least 2s longer than its original hold.
-func (fed threeRegions) extend(t *testing.T, id string, hold time.Duration) (failure string) {
+func (fed threeRegions) extend(t *testbed) {
+	const id, hold = "longer", 4 * time.Second
 	fed.eu.startDrill(t, drillFor(fed.eu, id, "us-west", hold))
-	seen := awaitDuringDrill(t, id, fed.all(), isHolding)
-	err := fed.west.drills.Propose(t.Context(), &state.MarkBallot{Drill: id, Extend: catalog.Duration(3 * time.Second)})
+	awaitDuringDrill(t, id, "the traffic to leave", fed.all(), isHolding)
+	must.OK(t, fed.west.drills.Propose(t.Context(), &state.MarkBallot{Drill: id, Extend: catalog.Duration(3 * time.Second)}))
 	fed.awaitSettled(t, id)
 	v := fed.asia.view(id)
-	if took := v.Ended.Sub(v.Begun); !seen || err != nil || took < hold+2*time.Second || v.Outcome != catalog.OutcomeSucceeded {
-		return fmt.Sprintf("seen to run everywhere: %v; extended by 3s: %v; it took %s and %s: %s", seen, err, took, v.Outcome, v.Detail)
+	if took := v.Ended.Sub(v.Begun); took < hold+2*time.Second || v.Outcome != catalog.OutcomeSucceeded {
+		t.Errorf("it took %s and %s: %s", took, v.Outcome, v.Detail)
 	}
-	return ""
 }
 
 // abortOnFailure drains us-west, and then fails the endpoint of eu-central. One of three endpoints is left, which is below the
 // policy's minimum of 60 %, so every region must abort the drill.
-func (fed threeRegions) abortOnFailure(t *testing.T) {
+func (fed threeRegions) abortOnFailure(t *testbed) {
 	policy := state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},
 		Spec: []byte(`{"safety":{"minEndpointsPercent":60}}`)}
 	if err := fed.west.drills.Propose(t.Context(), &policy); err != nil {
@@ -229,17 +210,15 @@ func (fed threeRegions) abortOnFailure(t *testing.T) {
 	}
 	fed.west.startDrill(t, drillFor(fed.west, "failing", "us-west", untilStopped))
 	fed.awaitEverywhere(t, 30*time.Second, "failing", "it runs", isHolding)
-	died := time.Now()
 	_ = fed.workload.Close()
 	fed.awaitEverywhere(t, 30*time.Second, "failing", "it is aborted", ended(catalog.OutcomeAborted))
-	t.Logf("aborted everywhere %s after the endpoint died, which two checks 200ms apart have to find", time.Since(died))
 	if v := fed.asia.view("failing"); !strings.Contains(v.Detail, "shop/checkout") {
 		t.Fatalf("the reason does not name the service: %q", v.Detail)
 	}
 }
 
 // refuse requires three serving regions, and starts a drill that would leave fewer. The other regions must vote against it.
-func (fed threeRegions) refuse(t *testing.T) {
+func (fed threeRegions) refuse(t *testbed) {
 	policy := state.PutObject{
 		ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},
 		Spec:      []byte(`{"safety":{"minRegions":3}}`),
@@ -269,82 +248,58 @@ func (fed threeRegions) refuse(t *testing.T) {
 // The region that started a drill (its coordinator) stops, and a second region restarts. The running regions must end the
 // drill by their own countdowns, and the coordinator must record the end when it returns.
 func TestDrillOutlivesItsCoordinatorAndARestart(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	// The drill holds for 20 s. If the machine is too slow for that, the scenario is repeated with twice the hold.
-	retryIfTooSlow(t, "long", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
+	inVirtualTime(t, func(t *testbed) {
+		const id = "long"
 		fed := newThreeRegions(t)
-		defer func() {
-			for _, a := range fed.all() {
-				_ = a.stop()
-			}
-		}()
-		return fed.outlive(t, id, hold)
-	})
-}
-
-// outlive stops the coordinator of a drill for a while, and restarts another region.
-func (fed *threeRegions) outlive(t *testing.T, id string, hold time.Duration) (failure string) {
-	fed.west.startDrill(t, drillFor(fed.west, id, "us-west", hold))
-	if !awaitDuringDrill(t, id, fed.all(), isHolding) {
-		return "it was not seen to run everywhere"
-	}
-	_ = fed.west.stop()
-	if !awaitDuringDrill(t, id, []*agent{fed.eu}, func(_ *agent, v *catalog.DrillView) bool {
-		b := v.Ballot("eu-central")
-		return b != nil && b.Elapsed >= catalog.Duration(10*time.Second)
-	}) {
-		return "eu-central did not record 10s of progress in its ballot"
-	}
-	place, services := Place{DataDir: fed.eu.cfg.DataDir}, fed.eu.cfg.Services
-	_ = fed.eu.stop()
-	fed.eu = start(t, place, services)
-	if v := fed.eu.view(id); v.State != catalog.DrillRunning || v.Elapsed < 10*time.Second {
-		failure = fmt.Sprintf("the restarted replica did not go on counting: %s after %s", v.State, v.Elapsed)
-		if v.State == catalog.DrillRunning {
-			t.Error(failure)
-		}
-		return failure
-	}
-	for _, a := range []*agent{fed.eu, fed.asia} {
-		await.True(t, longTimeout, a.info.Replica.Region+" restores by its own countdown", func() bool {
-			v := a.view(id)
-			return v.State == catalog.DrillEnded && v.Recorded == catalog.DrillRunning && v.Outcome == catalog.OutcomeSucceeded &&
-				len(a.catalog.Conditions().Drills) == 0
+		fed.west.startDrill(t, drillFor(fed.west, id, "us-west", 20*time.Second))
+		awaitDuringDrill(t, id, "the traffic to leave", fed.all(), isHolding)
+		_ = fed.west.stop()
+		awaitDuringDrill(t, id, "10s of progress in the ballot", []*agent{fed.eu}, func(_ *agent, v *catalog.DrillView) bool {
+			b := v.Ballot("eu-central")
+			return b != nil && b.Elapsed >= catalog.Duration(10*time.Second)
 		})
-	}
-	await.True(t, waitTimeout, "their votes are free again", func() bool {
-		b := fed.asia.view(id).Ballot("asia-east")
-		return b != nil && b.Released
+		fed.eu = fed.eu.restarted(t)
+		if v := fed.eu.view(id); v.State != catalog.DrillRunning || v.Elapsed < 10*time.Second {
+			t.Fatalf("the restarted replica did not go on counting: %s after %s", v.State, v.Elapsed)
+		}
+		for _, a := range []*agent{fed.eu, fed.asia} {
+			await.True(t, longTimeout, a.info.Replica.Region+" restores by its own countdown", func() bool {
+				v := a.view(id)
+				return v.State == catalog.DrillEnded && v.Recorded == catalog.DrillRunning && v.Outcome == catalog.OutcomeSucceeded &&
+					len(a.catalog.Conditions().Drills) == 0
+			})
+		}
+		await.True(t, waitTimeout, "their votes are free again", func() bool {
+			b := fed.asia.view(id).Ballot("asia-east")
+			return b != nil && b.Released
+		})
+		fed.west = fed.west.restarted(t)
+		await.True(t, waitTimeout, "the coordinator is back and writes its end", func() bool {
+			return fed.west.view(id).Recorded == catalog.DrillEnded && fed.asia.view(id).Recorded == catalog.DrillEnded
+		})
 	})
-	fed.west = start(t, Place{DataDir: fed.west.cfg.DataDir}, fed.west.cfg.Services)
-	await.True(t, waitTimeout, "the coordinator is back and writes its end", func() bool {
-		return fed.west.view(id).Recorded == catalog.DrillEnded && fed.asia.view(id).Recorded == catalog.DrillEnded
-	})
-	return ""
 }
 
 // The Raft leader of the coordinating region changes during a drill. The drill must still run for its full hold, and succeed.
 func TestDrillSurvivesLeaderChange(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
-	b := west.admit(t, "us-west", "b", noServices)
-	c := west.admit(t, "us-west", "c", noServices)
-	eu := b.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	all := []*agent{west, b, c}
-	await.True(t, longTimeout, "us-west has three voters, and the two regions know each other", func() bool {
-		return hasThreeVoters(t, west) && len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2 &&
-			len(b.members.Of("eu-central")) == 1
-	})
-	// The drill holds for 6 s. A returned failure repeats the scenario with twice the hold, in case the machine was too slow.
-	retryIfTooSlow(t, "handed-over", 6*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
+	inVirtualTime(t, func(t *testbed) {
+		west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+		b := west.admit(t, "us-west", "b", noServices)
+		c := west.admit(t, "us-west", "c", noServices)
+		eu := b.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
+		all := []*agent{west, b, c}
+		await.True(t, longTimeout, "us-west has three voters, and the two regions know each other", func() bool {
+			return hasThreeVoters(t, west) && len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2 &&
+				len(b.members.Of("eu-central")) == 1
+		})
+		const id, hold = "handed-over", 6 * time.Second
 		west.startDrill(t, drillFor(west, id, "eu-central", hold))
-		ran := awaitDuringDrill(t, id, []*agent{eu}, func(_ *agent, v *catalog.DrillView) bool { return v.State == catalog.DrillRunning })
-		// Another replica of us-west becomes the leader. The attempt counts only if the drill was running both before and after
-		// that.
+		isRunning := func(_ *agent, v *catalog.DrillView) bool { return v.State == catalog.DrillRunning }
+		awaitDuringDrill(t, id, "its start", []*agent{eu}, isRunning)
 		handOver(t, all)
-		ran = ran && eu.view(id).State == catalog.DrillRunning
+		awaitDuringDrill(t, id, "it to run under the new leader", []*agent{eu}, isRunning)
 		await.True(t, longTimeout, "the new leader ends it", func() bool {
 			v := eu.view(id)
 			b := v.Ballot("eu-central")
@@ -353,38 +308,32 @@ func TestDrillSurvivesLeaderChange(t *testing.T) {
 			return endedByCoordinator && freeForNextDrill
 		})
 		v := eu.view(id)
-		if took := v.Ended.Sub(v.Begun); !ran || v.Outcome != catalog.OutcomeSucceeded || took < hold-time.Second {
-			return fmt.Sprintf("it ran while the leader changed: %v; it took %s and %s: %s", ran, took, v.Outcome, v.Detail)
+		if took := v.Ended.Sub(v.Begun); v.Outcome != catalog.OutcomeSucceeded || took < hold-time.Second {
+			t.Errorf("it took %s and %s: %s", took, v.Outcome, v.Detail)
 		}
-		return ""
 	})
 }
 
 // An isolation drill cuts eu-central off from the other regions. The isolation must survive a restart of eu-central, and end
 // by itself after the hold, when all regions reconnect.
 func TestIsolationDrillCutsOffAndEnds(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	fed := newThreeRegions(t)
-	// The drill holds for 20 s. A returned failure repeats the scenario with twice the hold, in case the machine was too slow.
-	retryIfTooSlow(t, "alone", 20*time.Second, func(t *testing.T, id string, hold time.Duration) (failure string) {
-		d := drillFor(fed.west, id, "eu-central", hold)
+	inVirtualTime(t, func(t *testbed) {
+		fed := newThreeRegions(t)
+		const id = "alone"
+		d := drillFor(fed.west, id, "eu-central", 20*time.Second)
 		d.Kind = catalog.DrillIsolate
 		fed.west.startDrill(t, d)
-		failure = fed.checkIsolated(t, id)
+		fed.checkIsolated(t, id)
 		await.True(t, longTimeout, "the isolation to end", func() bool { return fed.eu.catalog.Conditions().CutOff == "" })
 		fed.awaitSettled(t, id)
 		fed.awaitReconnected(t)
-		if v := fed.asia.view(id); failure != "" || v.Outcome != catalog.OutcomeSucceeded {
-			return fmt.Sprintf("%s; it %s: %s", failure, v.Outcome, v.Detail)
-		}
 		fed.awaitEverywhere(t, waitTimeout, id, "it has succeeded", ended(catalog.OutcomeSucceeded))
-		return ""
 	})
 }
 
 // awaitReconnected waits until every region sees all others.
-func (fed *threeRegions) awaitReconnected(t *testing.T) {
+func (fed *threeRegions) awaitReconnected(t *testbed) {
 	t.Helper()
 	for _, a := range fed.all() {
 		await.True(t, waitTimeout, a.info.Replica.Region+" sees all others again", func() bool {
@@ -398,7 +347,7 @@ func (fed *threeRegions) awaitReconnected(t *testing.T) {
 }
 
 // checkIsolated checks the state while eu-central is cut off, and restarts that region.
-func (fed *threeRegions) checkIsolated(t *testing.T, id string) (failure string) {
+func (fed *threeRegions) checkIsolated(t *testbed, id string) {
 	conditions := func(a *agent) *catalog.Conditions { return a.catalog.Conditions() }
 	for _, step := range []struct {
 		what string
@@ -413,23 +362,14 @@ func (fed *threeRegions) checkIsolated(t *testing.T, id string) (failure string)
 			return conditions(fed.west).CutOff == "" && !conditions(fed.west).Isolated && conditions(fed.asia).Reach["us-west"] == catalog.Reachable
 		}},
 	} {
-		if !awaitDuringDrill(t, id, []*agent{fed.eu}, func(*agent, *catalog.DrillView) bool { return step.is() }) {
-			return "the drill ended before this step: " + step.what
-		}
+		awaitDuringDrill(t, id, step.what, []*agent{fed.eu}, func(*agent, *catalog.DrillView) bool { return step.is() })
 	}
 	outsider := enroll.Admission{Replica: catalog.Replica{Name: "stranger", Region: "us-west"}}
 	if err := fed.eu.admission.Redeem(t.Context(), outsider); !errors.Is(err, enroll.ErrUnavailable) || !strings.Contains(err.Error(), id) {
-		failure = fmt.Sprintf("a token of the region that is cut off let somebody into another: %v", err)
-		if conditions(fed.eu).CutOff == id {
-			t.Error(failure)
-		}
-		return failure
+		t.Errorf("a token of the region that is cut off let somebody into another: %v", err)
 	}
-	place, services := Place{DataDir: fed.eu.cfg.DataDir}, fed.eu.cfg.Services
-	_ = fed.eu.stop()
-	fed.eu = start(t, place, services)
+	fed.eu = fed.eu.restarted(t)
 	if conditions(fed.eu).CutOff != id {
-		return "a restart ended the isolation"
+		t.Error("a restart ended the isolation")
 	}
-	return ""
 }

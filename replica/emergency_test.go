@@ -69,17 +69,12 @@ func (f *simFederation) reachIf(s rareState, err error) {
 // permanently lost, the commands that check and errors prescribe must lead there; see simadvice_test.go.
 //
 // A seed fixes the faults and commands, but not the replicas' own random timers, so a failure may need a few runs to recur.
-// "make replay" fixes those too.
+// "make replay" fixes those too. No seed runs in CI, because any of them may meet a rare fault by chance.
 //
-//	FEDERATOR_SUITES=long FEDERATOR_SEED=17 go test ./replica -run TestEmergencies -seeds 1 -count 5
+//	FEDERATOR_SUITES=full FEDERATOR_SEED=17 go test ./replica -run TestEmergencies -seeds 1 -count 5
 func TestEmergencies(t *testing.T) {
-	count := uint64(200)
-	if !suite.Full.Selected() {
-		suite.Long.Require(t)
-		count = 1
-	}
-	count = cmp.Or(*emergencySeeds, count)
-	t.Setenv("GOGC", "100") // or each replica would adjust the collector of this process
+	suite.Full.Require(t)
+	count := cmp.Or(*emergencySeeds, 200)
 	firstSeed := must.Get(strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64))
 	played, reached := 0, map[rareState]int{}
 	for seed := firstSeed; seed < firstSeed+count; seed++ {

@@ -28,8 +28,7 @@ import (
 // f.ledger tells the invariants what to expect. mayOverrule lets a takeover undo a removal, if check reports that. suspects are
 // compromised machines whose removal has failed.
 func TestEmergencyCases(t *testing.T) {
-	suite.Long.Require(t)
-	t.Setenv("GOGC", "100")
+	suite.Full.Require(t)
 	const (
 		atNewAddress, atOldAddress = true, false // for restore
 		onlyFromOwnRegion          = false       // for isolate
@@ -633,8 +632,7 @@ func (f *simFederation) restoreFromBeforeTheJoin(newAddress bool) {
 
 // TestLostCluster plays the loss of one cluster of r1, which has three replicas. loseCluster requires the failover.
 func TestLostCluster(t *testing.T) {
-	suite.Long.Require(t)
-	t.Setenv("GOGC", "100")
+	suite.Full.Require(t)
 	for _, c := range []struct {
 		name     string
 		clusters int
@@ -670,8 +668,7 @@ func TestLostCluster(t *testing.T) {
 
 // TestEmergencyCasesOfALargeCluster plays the faults of a simGrid, which only some seeds of TestEmergencies have.
 func TestEmergencyCasesOfALargeCluster(t *testing.T) {
-	suite.Long.Require(t)
-	t.Setenv("GOGC", "100")
+	suite.Full.Require(t)
 	for _, c := range []struct {
 		name     string
 		services int

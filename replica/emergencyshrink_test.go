@@ -22,7 +22,6 @@ func TestEmergencyPlan(t *testing.T) {
 	if *emergencyJSON == "" {
 		t.Skip("pass -plan")
 	}
-	t.Setenv("GOGC", "100")
 	var plan emergencyPlan
 	must.OK(t, json.Unmarshal([]byte(*emergencyJSON), &plan))
 	if !*emergencyShrink {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net"
 	"testing"
 	"time"
 
@@ -18,14 +17,13 @@ import (
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
-	"github.com/federator/federator/test/support/suite"
 )
 
 // percentByRegion is where the clients of a region are sent.
 type percentByRegion map[string]uint32
 
 // awaitShares waits until every replica sends the clients in eu-central to shop/checkout as expected.
-func (fed threeRegions) awaitShares(t *testing.T, what string, want percentByRegion) {
+func (fed threeRegions) awaitShares(t *testbed, what string, want percentByRegion) {
 	t.Helper()
 	for _, a := range fed.all() {
 		await.Until(t, waitTimeout, a.info.Replica.Region+": "+what, func() error {
@@ -58,17 +56,18 @@ func checkoutPolicy(extraFields string) string {
 // Each region has one endpoint of shop/checkout, in zone a. The subtests move the traffic of eu-central's clients to us-west,
 // which the policy ranks first, and back.
 func TestEvacuationAndFailbackInThreeRegions(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	fed := newThreeRegions(t)
-	newSocketClient(t, fed.west).apply(checkoutPolicy(""))
-	fed.awaitShares(t, "the clients stay in their region", percentByRegion{"eu-central": 100})
-	t.Run("scoped evacuation", fed.scopedEvacuation)
-	t.Run("failback", fed.failback)
+	inVirtualTime(t, func(t *testbed) {
+		fed := newThreeRegions(t)
+		newSocketClient(t, fed.west).apply(checkoutPolicy(""))
+		fed.awaitShares(t, "the clients stay in their region", percentByRegion{"eu-central": 100})
+		t.step("scoped evacuation", fed.scopedEvacuation)
+		t.step("failback", fed.failback)
+	})
 }
 
 // scopedEvacuation evacuates a percentage of a zone and of a region. The evacuation of a whole region is stored as another kind.
-func (fed threeRegions) scopedEvacuation(t *testing.T) {
+func (fed threeRegions) scopedEvacuation(t *testbed) {
 	ctx := t.Context()
 	conn := newSocketClient(t, fed.asia).conn
 	client := evacuationpb.NewEvacuationsClient(conn)
@@ -126,7 +125,7 @@ func (fed threeRegions) scopedEvacuation(t *testing.T) {
 
 // failback fails and recovers the endpoint of eu-central. The traffic must stay away (a hold) until an operator releases it,
 // or until the policy's delay has passed.
-func (fed threeRegions) failback(t *testing.T) {
+func (fed threeRegions) failback(t *testbed) {
 	west := newSocketClient(t, fed.west)
 	ctx := t.Context()
 	client := evacuationpb.NewFailbackClient(west.conn)
@@ -145,11 +144,10 @@ func (fed threeRegions) failback(t *testing.T) {
 		t.Helper()
 		_ = fed.workload.Close()
 		awaitHold("failing")
-		fed.workload = must.Get(net.Listen("tcp", fed.workload.Addr().String()))
+		fed.workload = t.listen(fed.workload.Addr().String())
 		awaitHold(state)
 		fed.awaitShares(t, "the traffic stays away", percentByRegion{"us-west": 100})
 	}
-	defer func() { _ = fed.workload.Close() }()
 
 	west.apply(checkoutPolicy(", failback: {manual: true}"))
 	failAndRecover("manual")

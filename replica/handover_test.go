@@ -15,8 +15,7 @@ import (
 
 // TestHandover interrupts the handover from r1 to r2. It reads like TestEmergencyCases, and simulate checks the same invariants.
 func TestHandover(t *testing.T) {
-	suite.Long.Require(t)
-	t.Setenv("GOGC", "100")
+	suite.Full.Require(t)
 	// begin returns when r1 has signed the handover, and no other region has heard of it.
 	begin := func(f *simFederation) { must.OK(f.t, f.handOver(f.node(1, 1), f.regions[1])) }
 	refuse := func(f *simFederation, words string) {

@@ -25,30 +25,32 @@ func TestStartWithUnresolvableHostName(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := newPlace(t, "us-west", "a")
-			dnsAddress := freeAddress(t)
-			p.DNSAddress = dnsAddress
-			// The services file has shop/checkout, with this one endpoint.
-			cfg := Config{Services: writeServices(t, "127.0.0.11"), Listen: listen(p)}
-			if cfg.Listen.DNS == nil { // on a machine, the DNS address is a host name too
-				p.DNSAddress = unresolvableAddress(t, dnsAddress)
-			}
-			p.PeerAddress, p.GossipAddress = unresolvableAddress(t, p.PeerAddress), unresolvableAddress(t, p.GossipAddress)
-			if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
-				t.Fatal(err)
-			}
-			a := startWith(t, p, cfg)
-			await.True(t, waitTimeout, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
-			await.True(t, waitTimeout, "the service is known", func() bool {
-				return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}) != nil
+			inRealTime(t, func(t *testbed) {
+				p := newPlace(t, "us-west", "a")
+				dnsAddress := freeAddress(t)
+				p.DNSAddress = dnsAddress
+				// The services file has shop/checkout, with this one endpoint.
+				cfg := Config{Services: writeServices(t, "127.0.0.11"), Listen: listen(p)}
+				if cfg.Listen.DNS == nil { // on a machine, the DNS address is a host name too
+					p.DNSAddress = unresolvableAddress(t, dnsAddress)
+				}
+				p.PeerAddress, p.GossipAddress = unresolvableAddress(t, p.PeerAddress), unresolvableAddress(t, p.GossipAddress)
+				if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
+					t.Fatal(err)
+				}
+				a := startWith(t, p, cfg)
+				await.True(t, waitTimeout, "the replica is ready", func() bool { return len(a.ready.WaitingFor()) == 0 })
+				await.True(t, waitTimeout, "the service is known", func() bool {
+					return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "checkout"}) != nil
+				})
+				await.True(t, waitTimeout, "DNS answers", func() bool { return dnsAnswersWith(t, dnsAddress, "127.0.0.11") })
 			})
-			await.True(t, waitTimeout, "DNS answers", func() bool { return dnsAnswersWith(t, dnsAddress, "127.0.0.11") })
 		})
 	}
 }
 
 // wildcardAddress replaces the host of an address with the wildcard, on which a pod listens.
-func wildcardAddress(t *testing.T, address string) string {
+func wildcardAddress(t testing.TB, address string) string {
 	t.Helper()
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -58,13 +60,13 @@ func wildcardAddress(t *testing.T, address string) string {
 }
 
 // unresolvableAddress replaces the host of an address with a name that never resolves.
-func unresolvableAddress(t *testing.T, address string) string {
+func unresolvableAddress(t testing.TB, address string) string {
 	t.Helper()
 	return "nowhere.invalid" + wildcardAddress(t, address)
 }
 
 // dnsAnswersWith reports whether the DNS server resolves shop/checkout to exactly the address want.
-func dnsAnswersWith(t *testing.T, server, want string) bool {
+func dnsAnswersWith(t *testbed, server, want string) bool {
 	t.Helper()
 	q := new(mdns.Msg).SetQuestion("checkout.shop.svc.clusterset.local.", mdns.TypeA)
 	reply, err := mdns.Exchange(q, server)

@@ -43,6 +43,7 @@ func newKubeFederation(t *testing.T, replicas int, regions ...string) *kubeFeder
 	t.Helper()
 	t.Parallel()
 	fed := &kubeFederation{T: t, world: controlplane.Need(t, controlplane.Options{Clusters: regions}), agents: map[string][]*agent{}}
+	bed := newTestbed(t)
 	for i, region := range regions {
 		k := fed.world.Cluster(region)
 		for _, ns := range []string{"shop", kubecluster.DefaultNamespace} {
@@ -62,12 +63,12 @@ func newKubeFederation(t *testing.T, replicas int, regions ...string) *kubeFeder
 				must.OK(fed, err)
 			} else {
 				ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-				_, err := Join(ctx, JoinOptions{Place: p, Token: fed.agents[regions[0]][0].joinToken(t), Progress: func(string) {}})
+				_, err := Join(ctx, JoinOptions{Place: p, Token: fed.agents[regions[0]][0].joinToken(bed), Progress: func(string) {}})
 				cancel()
 				must.OK(fed, err)
 			}
-			a := startWith(t, p, Config{
-				Services:   writeServices(t, fmt.Sprintf("127.0.%d.1", 10+i)),
+			a := startWith(bed, p, Config{
+				Services:   writeServices(bed, fmt.Sprintf("127.0.%d.1", 10+i)),
 				Kubernetes: Kubernetes{Enabled: true, Kubeconfig: k.Kubeconfig, Context: region},
 			})
 			await.True(t, waitTimeout, "the replica has its region", func() bool {

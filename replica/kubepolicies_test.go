@@ -32,57 +32,59 @@ func putPolicy(ctx context.Context, r *Replica, origin catalog.PolicyOrigin, p *
 // RetirePolicies must delete the objects of gone-1, of every kind, and keep the rest.
 func TestPoliciesOfRemovedClusterAreDeleted(t *testing.T) {
 	t.Parallel()
-	a := startFirstReplica(t, "west", "west-0", noServices)
-	ctx, cancel := context.WithTimeout(t.Context(), longTimeout)
-	defer cancel()
-	ownCluster := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
-	removedCluster := catalog.PolicyOrigin{Cluster: "gone-1", Namespace: "shop", Name: "old"}
-	policy := &catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now()}
-	for _, origin := range []catalog.PolicyOrigin{ownCluster, removedCluster} {
-		if err := putPolicy(ctx, a.Replica, origin, policy, catalog.ObjectVersion{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	// Each of the two clusters also gets one object of each of these other kinds. The last is one that the leader keeps.
-	var otherKinds []catalog.ObjectKey
-	for _, kind := range []catalog.ObjectKind{"clusterhttproute", "clusterreferencegrant", "clustertrafficpolicy",
-		catalog.KindClusterAccessPolicy, catalog.KindClusterMTLS} {
-		for _, origin := range []catalog.PolicyOrigin{removedCluster, ownCluster} {
-			otherKinds = append(otherKinds, catalog.ObjectKey{Kind: kind, Name: origin.String()})
-			if err := a.region.Write(ctx, &state.PutObject{ObjectKey: otherKinds[len(otherKinds)-1], Spec: []byte("{}")}); err != nil {
+	inVirtualTime(t, func(t *testbed) {
+		a := startFirstReplica(t, "west", "west-0", noServices)
+		ctx, cancel := context.WithTimeout(t.Context(), longTimeout)
+		defer cancel()
+		ownCluster := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
+		removedCluster := catalog.PolicyOrigin{Cluster: "gone-1", Namespace: "shop", Name: "old"}
+		policy := &catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now()}
+		for _, origin := range []catalog.PolicyOrigin{ownCluster, removedCluster} {
+			if err := putPolicy(ctx, a.Replica, origin, policy, catalog.ObjectVersion{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-	}
-	await.True(t, waitTimeout, "the other kinds are known", func() bool { return a.catalog.Object(otherKinds[len(otherKinds)-1]) != nil })
-	await.True(t, waitTimeout, "the catalog ignores the policy of the removed cluster", func() bool {
-		s := a.catalog.ClusterPolicies()
-		if len(s) == 1 && s[0].PolicyOrigin == ownCluster {
-			return true // the leader's periodic task has already deleted the policy of gone-1
+
+		// Each of the two clusters also gets one object of each of these other kinds. The last is one that the leader keeps.
+		var otherKinds []catalog.ObjectKey
+		for _, kind := range []catalog.ObjectKind{"clusterhttproute", "clusterreferencegrant", "clustertrafficpolicy",
+			catalog.KindClusterAccessPolicy, catalog.KindClusterMTLS} {
+			for _, origin := range []catalog.PolicyOrigin{removedCluster, ownCluster} {
+				otherKinds = append(otherKinds, catalog.ObjectKey{Kind: kind, Name: origin.String()})
+				if err := a.region.Write(ctx, &state.PutObject{ObjectKey: otherKinds[len(otherKinds)-1], Spec: []byte("{}")}); err != nil {
+					t.Fatal(err)
+				}
+			}
 		}
-		// StandsForeign marks a policy whose cluster does not belong to the region that wrote it.
-		return len(s) == 2 && s[0].PolicyOrigin == removedCluster && s[0].Standing == catalog.StandsForeign &&
-			s[1].Standing == catalog.StandsInForce
-	})
-	// Concurrent passes list objects that another pass deletes first, and must continue with the rest.
-	reconciler := &objects.Reconciler{Members: a.members, Region: a.region, Log: a.log}
-	var passes errgroup.Group
-	for range 3 {
-		passes.Go(func() error { return reconciler.RetirePolicies(ctx) })
-	}
-	if err := passes.Wait(); err != nil {
-		t.Fatal(err)
-	}
-	await.True(t, waitTimeout, "only the objects of the removed cluster are deleted", func() bool {
-		s := a.catalog.ClusterPolicies()
-		wrong := func(key catalog.ObjectKey) bool {
-			o := a.catalog.Object(key)
-			deleted := o == nil || o.Deleted
-			wantDeleted := key.Name == removedCluster.String()
-			return deleted != wantDeleted
+		await.True(t, waitTimeout, "the other kinds are known", func() bool { return a.catalog.Object(otherKinds[len(otherKinds)-1]) != nil })
+		await.True(t, waitTimeout, "the catalog ignores the policy of the removed cluster", func() bool {
+			s := a.catalog.ClusterPolicies()
+			if len(s) == 1 && s[0].PolicyOrigin == ownCluster {
+				return true // the leader's periodic task has already deleted the policy of gone-1
+			}
+			// StandsForeign marks a policy whose cluster does not belong to the region that wrote it.
+			return len(s) == 2 && s[0].PolicyOrigin == removedCluster && s[0].Standing == catalog.StandsForeign &&
+				s[1].Standing == catalog.StandsInForce
+		})
+		// Concurrent passes list objects that another pass deletes first, and must continue with the rest.
+		reconciler := &objects.Reconciler{Members: a.members, Region: a.region, Log: a.log}
+		var passes errgroup.Group
+		for range 3 {
+			passes.Go(func() error { return reconciler.RetirePolicies(ctx) })
 		}
-		return len(s) == 1 && s[0].PolicyOrigin == ownCluster && !slices.ContainsFunc(otherKinds, wrong)
+		if err := passes.Wait(); err != nil {
+			t.Fatal(err)
+		}
+		await.True(t, waitTimeout, "only the objects of the removed cluster are deleted", func() bool {
+			s := a.catalog.ClusterPolicies()
+			wrong := func(key catalog.ObjectKey) bool {
+				o := a.catalog.Object(key)
+				deleted := o == nil || o.Deleted
+				wantDeleted := key.Name == removedCluster.String()
+				return deleted != wantDeleted
+			}
+			return len(s) == 1 && s[0].PolicyOrigin == ownCluster && !slices.ContainsFunc(otherKinds, wrong)
+		})
 	})
 }
 
@@ -95,7 +97,7 @@ func TestPoliciesOfDeletedClusterAreDeleted(t *testing.T) {
 		ctx, cancel := commandContext()
 		defer cancel()
 		created := must.Get(first.operatorServer().CreateToken(ctx, &pb.CreateTokenRequest{}))
-		host := f.network.Host(second.addr)
+		host := f.t.network.Host(second.addr)
 		must.Get(Join(sockets.With(ctx, host), JoinOptions{Place: second.place, Token: must.Get(token.Parse(created.GetToken()))}))
 		host.Kill()
 
@@ -120,61 +122,64 @@ func TestPoliciesOfDeletedClusterAreDeleted(t *testing.T) {
 
 // PutPolicy takes the version that its caller has seen. It refuses an outdated one, and otherwise writes the next generation.
 func TestPutPolicyReplacesObservedVersion(t *testing.T) {
-	a := startFirstReplica(t, "west", "west-0", noServices)
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-	defer cancel()
-	origin := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
-	write := func(seen catalog.ObjectVersion, order ...string) error {
-		return putPolicy(ctx, a.Replica, origin, &catalog.ClusterPolicy{
-			Service:   "checkout",
-			CreatedAt: time.Now(),
-			Policy:    catalog.Policy{RegionOrder: order},
-		}, seen)
-	}
-	storedVersion := func() (v catalog.ObjectVersion) {
-		a.region.Read(func(s *state.State) {
-			if o := s.Object(origin.Key()); o != nil {
-				v = o.Version
-			}
-		})
-		return v
-	}
-	if err := write(catalog.ObjectVersion{}, "one"); err != nil {
-		t.Fatal(err)
-	}
-	first := storedVersion()
-	if err := write(catalog.ObjectVersion{}, "by a writer that knows of none"); !errors.Is(err, objectsync.ErrConflict) {
-		t.Errorf("expected a conflict, found %v", err)
-	}
+	t.Parallel()
+	inVirtualTime(t, func(t *testbed) {
+		a := startFirstReplica(t, "west", "west-0", noServices)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+		defer cancel()
+		origin := catalog.PolicyOrigin{Cluster: a.info.Replica.Cluster, Namespace: "shop", Name: "mine"}
+		write := func(seen catalog.ObjectVersion, order ...string) error {
+			return putPolicy(ctx, a.Replica, origin, &catalog.ClusterPolicy{
+				Service:   "checkout",
+				CreatedAt: time.Now(),
+				Policy:    catalog.Policy{RegionOrder: order},
+			}, seen)
+		}
+		storedVersion := func() (v catalog.ObjectVersion) {
+			a.region.Read(func(s *state.State) {
+				if o := s.Object(origin.Key()); o != nil {
+					v = o.Version
+				}
+			})
+			return v
+		}
+		if err := write(catalog.ObjectVersion{}, "one"); err != nil {
+			t.Fatal(err)
+		}
+		first := storedVersion()
+		if err := write(catalog.ObjectVersion{}, "by a writer that knows of none"); !errors.Is(err, objectsync.ErrConflict) {
+			t.Errorf("expected a conflict, found %v", err)
+		}
 
-	// As if west had been restored from a backup, east holds a newer version of the policy that west once wrote.
-	spec, err := json.Marshal(catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	// Any generation above the local one would do.
-	last := catalog.Object{
-		ObjectKey: origin.Key(),
-		Spec:      spec,
-		Version:   catalog.ObjectVersion{Generation: first.Generation + 6, HLC: first.HLC + 1, Region: "west"},
-		Actor:     "test",
-	}
-	err = a.catalog.Reset(catalog.Snapshot{
-		Region:  "east",
-		Version: catalog.Version{Epoch: 1, Seq: 1},
-		Records: []catalog.Record{{Object: &last}},
-	}, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	seen := a.catalog.Object(origin.Key()).Version
-	if seen != last.Version {
-		t.Fatalf("expected to see %v, found %v", last.Version, seen)
-	}
-	if err := write(seen, "two"); err != nil {
-		t.Fatal(err)
-	}
-	if now := storedVersion(); now.Generation != last.Version.Generation+1 {
-		t.Errorf("expected the write to follow %v, found %v", last.Version, now)
-	}
+		// As if west had been restored from a backup, east holds a newer version of the policy that west once wrote.
+		spec, err := json.Marshal(catalog.ClusterPolicy{Service: "checkout", CreatedAt: time.Now()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		// Any generation above the local one would do.
+		last := catalog.Object{
+			ObjectKey: origin.Key(),
+			Spec:      spec,
+			Version:   catalog.ObjectVersion{Generation: first.Generation + 6, HLC: first.HLC + 1, Region: "west"},
+			Actor:     "test",
+		}
+		err = a.catalog.Reset(catalog.Snapshot{
+			Region:  "east",
+			Version: catalog.Version{Epoch: 1, Seq: 1},
+			Records: []catalog.Record{{Object: &last}},
+		}, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen := a.catalog.Object(origin.Key()).Version
+		if seen != last.Version {
+			t.Fatalf("expected to see %v, found %v", last.Version, seen)
+		}
+		if err := write(seen, "two"); err != nil {
+			t.Fatal(err)
+		}
+		if now := storedVersion(); now.Generation != last.Version.Generation+1 {
+			t.Errorf("expected the write to follow %v, found %v", last.Version, now)
+		}
+	})
 }

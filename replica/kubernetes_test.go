@@ -52,7 +52,7 @@ func TestKubernetesWriteRateIsLimited(t *testing.T) {
 }
 
 // kubeconfigOf writes a kubeconfig for a server.
-func kubeconfigOf(t *testing.T, server string) string {
+func kubeconfigOf(t *testbed, server string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "kubeconfig")
 	content := `apiVersion: v1
@@ -72,78 +72,82 @@ users: [{name: u, user: {token: t}}]
 // cluster's record.
 func TestStartWithUnreachableAPIServer(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closedAddress := l.Addr().String()
-	_ = l.Close()
-	services := filepath.Join(t.TempDir(), "services.yaml")
-	content := []byte("services: [{name: shop/web, ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}]")
-	if err := os.WriteFile(services, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p := newPlace(t, "west", "west-0")
-	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
-		t.Fatal(err)
-	}
-	a := startWith(t, p, Config{Services: services, Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, closedAddress)}})
-	await.True(t, waitTimeout, "the service of the services file is published", func() bool {
-		return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "web"}) != nil
-	})
-	await.True(t, waitTimeout, "the cluster's record says what is missing, and since when", func() bool {
-		var reported bool
-		a.catalog.Records("west", catalog.RecordCluster, func(r *catalog.Record) bool {
-			reported = strings.Contains(r.Cluster.SourceError, closedAddress) && !r.Cluster.StaleSince.IsZero()
-			return true
+	inRealTime(t, func(t *testbed) {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		closedAddress := l.Addr().String()
+		_ = l.Close()
+		services := filepath.Join(t.TempDir(), "services.yaml")
+		content := []byte("services: [{name: shop/web, ports: [{port: 80}], endpoints: [{address: 10.0.0.1}]}]")
+		if err := os.WriteFile(services, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p := newPlace(t, "west", "west-0")
+		if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
+			t.Fatal(err)
+		}
+		a := startWith(t, p, Config{Services: services, Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, closedAddress)}})
+		await.True(t, waitTimeout, "the service of the services file is published", func() bool {
+			return a.catalog.Service(catalog.ServiceName{Namespace: "shop", Name: "web"}) != nil
 		})
-		return reported
+		await.True(t, waitTimeout, "the cluster's record says what is missing, and since when", func() bool {
+			var reported bool
+			a.catalog.Records("west", catalog.RecordCluster, func(r *catalog.Record) bool {
+				reported = strings.Contains(r.Cluster.SourceError, closedAddress) && !r.Cluster.StaleSince.IsZero()
+				return true
+			})
+			return reported
+		})
+		if waiting := a.ready.WaitingFor(); len(waiting) != 0 {
+			t.Errorf("expected the replica to be ready, but it waits for %q", waiting)
+		}
+		// The federation's ID is the trust domain, a slash and 16 characters.
+		if id := a.kube.Foundation(); !strings.HasPrefix(id, "test.example/") || len(id) != len("test.example/")+16 ||
+			strings.ContainsAny(id, " =!") {
+			t.Errorf("the federation is identified by %q, want the trust domain, a slash and 16 characters without separators", id)
+		}
 	})
-	if waiting := a.ready.WaitingFor(); len(waiting) != 0 {
-		t.Errorf("expected the replica to be ready, but it waits for %q", waiting)
-	}
-	// The federation's ID is the trust domain, a slash and 16 characters.
-	if id := a.kube.Foundation(); !strings.HasPrefix(id, "test.example/") || len(id) != len("test.example/")+16 ||
-		strings.ContainsAny(id, " =!") {
-		t.Errorf("the federation is identified by %q, want the trust domain, a slash and 16 characters without separators", id)
-	}
 }
 
 // One of three voters restarts alone. It has no snapshot yet, so its Raft state is empty until there is a leader. It must
 // still load from disk what Kubernetes imports need: the catalog, and the federation's ID (Foundation).
 func TestImportsDoNotWaitForALeader(t *testing.T) {
-	suite.Long.Require(t)
+	suite.Full.Require(t)
 	t.Parallel()
+	inRealTime(t, func(t *testbed) {
 
-	// The kubeconfig names a closed port, because the test needs no API server.
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg := Config{Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, l.Addr().String())}}
-	_ = l.Close()
-	p := newPlace(t, "west", "west-0")
-	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
-		t.Fatal(err)
-	}
-	a := startWith(t, p, cfg)
-	await.True(t, waitTimeout, "the region is founded", func() bool {
-		return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0
-	})
-	others := []*agent{a.admit(t, "west", "west-1", noServices), a.admit(t, "west", "west-2", noServices)}
-	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
-	id := a.kube.Foundation()
+		// The kubeconfig names a closed port, because the test needs no API server.
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg := Config{Kubernetes: Kubernetes{Enabled: true, Kubeconfig: kubeconfigOf(t, l.Addr().String())}}
+		_ = l.Close()
+		p := newPlace(t, "west", "west-0")
+		if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
+			t.Fatal(err)
+		}
+		a := startWith(t, p, cfg)
+		await.True(t, waitTimeout, "the region is founded", func() bool {
+			return a.kube.Foundation() != "" && a.keystore.Keyring().Version > 0
+		})
+		others := []*agent{a.admit(t, "west", "west-1", noServices), a.admit(t, "west", "west-2", noServices)}
+		await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
+		id := a.kube.Foundation()
 
-	// All three stop, and only a starts again.
-	for _, one := range append(others, a) {
-		_ = one.stop()
-	}
-	a = startWith(t, p, cfg)
-	await.True(t, waitTimeout, "the catalog and the federation's identity to be loaded", func() bool {
-		return a.ready.Loaded() && a.kube.Foundation() != ""
+		// All three stop, and only a starts again.
+		for _, one := range append(others, a) {
+			_ = one.stop()
+		}
+		a = startWith(t, p, cfg)
+		await.True(t, waitTimeout, "the catalog and the federation's identity to be loaded", func() bool {
+			return a.ready.Loaded() && a.kube.Foundation() != ""
+		})
+		if _, hasLeader := a.region.Leader(); hasLeader || a.kube.Foundation() != id || id == "" {
+			t.Errorf("expected %q without a leader, found %q; has a leader: %v", id, a.kube.Foundation(), hasLeader)
+		}
+		t.Logf("the region's own state is of epoch %d", a.region.About().Epoch)
 	})
-	if _, hasLeader := a.region.Leader(); hasLeader || a.kube.Foundation() != id || id == "" {
-		t.Errorf("expected %q without a leader, found %q; has a leader: %v", id, a.kube.Foundation(), hasLeader)
-	}
-	t.Logf("the region's own state is of epoch %d", a.region.About().Epoch)
 }

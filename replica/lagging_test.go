@@ -21,7 +21,6 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/requests"
-	"github.com/federator/federator/test/support/suite"
 )
 
 // laggingFollower returns a follower of the first region, and a function that runs a command while that follower's disk needs longer
@@ -40,7 +39,6 @@ func (f *simFederation) laggingFollower() (*simNode, func(command func(context.C
 // The leader confirms a write before a follower with a slow disk has it. That follower must not answer from its older state.
 // There is only one region, because the follower would also import the write from any other.
 func TestWritesThroughALaggingReplicaShowTheirResult(t *testing.T) {
-	suite.Long.Require(t)
 	simulate(t, []int{3}, func(f *simFederation) {
 		follower, lagging := f.laggingFollower()
 		meta := state.Meta{Actor: "tester"}
@@ -119,7 +117,6 @@ func (s *backupStream) Send(part *pb.BackupResponse) error {
 }
 
 func TestBackupOfALaggingReplicaHasEveryAcknowledgedWrite(t *testing.T) {
-	suite.Long.Require(t)
 	simulate(t, []int{3}, func(f *simFederation) {
 		follower, lagging := f.laggingFollower()
 		lagging(func(ctx context.Context) error {
@@ -137,7 +134,6 @@ func TestBackupOfALaggingReplicaHasEveryAcknowledgedWrite(t *testing.T) {
 }
 
 func TestRegionDeleteThroughALaggingReplicaShowsTheRemoval(t *testing.T) {
-	suite.Long.Require(t)
 	simulate(t, []int{3, 1}, func(f *simFederation) {
 		f.loseRegion(f.regions[1])
 		follower, lagging := f.laggingFollower()

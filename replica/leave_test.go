@@ -23,7 +23,7 @@ func voterNames(a *agent) (names []string) {
 }
 
 // awaitQuorum waits until a replica's region has a quorum.
-func awaitQuorum(t *testing.T, a *agent) {
+func awaitQuorum(t *testbed, a *agent) {
 	t.Helper()
 	await.Until(t, waitTimeout, "a write", func() error {
 		return a.region.Write(t.Context(), &state.Audit{Action: "test", Target: "quorum"})
@@ -31,7 +31,7 @@ func awaitQuorum(t *testing.T, a *agent) {
 }
 
 // startRegion returns running replicas, the leader first, once all of them know their region's voters.
-func startRegion(t *testing.T, voters int, names ...string) []*agent {
+func startRegion(t *testbed, voters int, names ...string) []*agent {
 	t.Helper()
 	all := []*agent{startFirstReplica(t, "west", names[0], noServices)}
 	for _, name := range names[1:] {
@@ -69,14 +69,16 @@ func TestLeaveOfLeaderHandsOver(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			all := startRegion(t, test.voters, test.replicas...)
-			leader := all[0].info.Replica.Name
-			answer := must.Get(all[test.asked].localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: leader}))
-			if slices.Contains(answer.GetVoters(), leader) || len(answer.GetWarnings()) > 0 {
-				t.Fatalf("expected voters without %s and no warnings, found %v", leader, answer)
-			}
-			_ = all[0].stop() // it may have ended by itself
-			awaitQuorum(t, all[1])
+			inVirtualTime(t, func(t *testbed) {
+				all := startRegion(t, test.voters, test.replicas...)
+				leader := all[0].info.Replica.Name
+				answer := must.Get(all[test.asked].localOperator(t).Leave(t.Context(), &pb.LeaveRequest{Name: leader}))
+				if slices.Contains(answer.GetVoters(), leader) || len(answer.GetWarnings()) > 0 {
+					t.Fatalf("expected voters without %s and no warnings, found %v", leader, answer)
+				}
+				_ = all[0].stop() // it may have ended by itself
+				awaitQuorum(t, all[1])
+			})
 		})
 	}
 }
@@ -85,19 +87,21 @@ func TestLeaveOfLeaderHandsOver(t *testing.T) {
 // voter, so the former leader must use the address before it is stored.
 func TestVoterNeededForQuorumIsFoundAtNewAddress(t *testing.T) {
 	t.Parallel()
-	all := startRegion(t, 3, "a", "b", "c")
-	leader, mover := all[0], all[1]
-	if err := errors.Join(all[2].stop(), mover.stop()); err != nil {
-		t.Fatal(err)
-	}
-	// This uncommitted entry gives the former leader the longer log, so that the moved voter cannot be elected.
-	_ = leader.region.Write(timeoutContext(t, 100*time.Millisecond), &state.Audit{Action: "test", Target: "uncommitted"})
-	await.True(t, waitTimeout, "the leader to step down", func() bool { return !leader.region.IsLeader() })
+	inVirtualTime(t, func(t *testbed) {
+		all := startRegion(t, 3, "a", "b", "c")
+		leader, mover := all[0], all[1]
+		if err := errors.Join(all[2].stop(), mover.stop()); err != nil {
+			t.Fatal(err)
+		}
+		// This uncommitted entry gives the former leader the longer log, so that the moved voter cannot be elected.
+		_ = leader.region.Write(timeoutContext(t, 100*time.Millisecond), &state.Audit{Action: "test", Target: "uncommitted"})
+		await.True(t, waitTimeout, "the leader to step down", func() bool { return !leader.region.IsLeader() })
 
-	moved := Advertise{Peer: freeAddress(t), Gossip: freeAddress(t)}
-	startWith(t, Place{DataDir: mover.cfg.DataDir}, Config{Advertise: moved})
-	awaitQuorum(t, leader)
-	await.True(t, waitTimeout, "the new address to be on record", func() bool {
-		return slices.ContainsFunc(leader.members.Siblings(), func(r catalog.Replica) bool { return r.PeerAddress == moved.Peer })
+		moved := Advertise{Peer: freeAddress(t), Gossip: freeAddress(t)}
+		startWith(t, Place{DataDir: mover.cfg.DataDir}, Config{Advertise: moved})
+		awaitQuorum(t, leader)
+		await.True(t, waitTimeout, "the new address to be on record", func() bool {
+			return slices.ContainsFunc(leader.members.Siblings(), func(r catalog.Replica) bool { return r.PeerAddress == moved.Peer })
+		})
 	})
 }

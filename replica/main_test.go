@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"os"
+	"runtime/debug"
 	"testing"
 
 	"github.com/federator/federator/test/support/leaks"
@@ -9,7 +11,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	parallel.Limit(12) // the tests mostly wait, and use little CPU
+	parallel.Limit(6) // tests in virtual time compute while those in real time wait
+	if os.Getenv("GOGC") == "" {
+		// The variable keeps each replica from adjusting the collector of this process. Fewer collections save CPU time.
+		_ = os.Setenv("GOGC", "300")
+		debug.SetGCPercent(300)
+	}
 	nameserver.Disconnect()
 	leaks.Main(m)
 }

@@ -51,7 +51,7 @@ func openNetwork(ctx context.Context, s *storage) (*network, error) {
 	}
 	r.rotator = &rotator.Rotator{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority,
-		Seal: r.keys.Seal, Founded: r.founded, Log: r.log,
+		Seal: r.keys.Seal, Founded: r.founded, NewJWTKey: r.newJWTKey, Log: r.log,
 	}
 	r.rotator.DescribeRevocations = r.provenance.Describe
 	return r, r.metrics.Register(r.rotator.Metrics())

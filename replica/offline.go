@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/peering/port"
 )
 
@@ -51,7 +52,7 @@ func recoverRegion(path string, skipRunningCheck bool) (catalog.Replica, error) 
 		_, err = state.Recover(dir.Raft(), options)
 		return info.Replica, err
 	}
-	isRunning, err := runningCheck(dir, info.TrustDomain)
+	isRunning, err := runningCheck(context.Background(), dir, info.TrustDomain)
 	if err == nil {
 		_, err = state.RecoverIfLost(dir.Raft(), options, isRunning)
 	}
@@ -60,7 +61,7 @@ func recoverRegion(path string, skipRunningCheck bool) (catalog.Replica, error) 
 
 // runningCheck returns a function that checks whether another replica is running. The check authenticates the
 // replica, because on some networks a middlebox accepts connections to any address.
-func runningCheck(dir datadir.Dir, trustDomain string) (func(*catalog.Replica) bool, error) {
+func runningCheck(ctx context.Context, dir datadir.Dir, trustDomain string) (func(*catalog.Replica) bool, error) {
 	source, err := identity.OpenSource(dir.IdentityDir())
 	if err != nil {
 		return nil, err
@@ -72,7 +73,7 @@ func runningCheck(dir datadir.Dir, trustDomain string) (func(*catalog.Replica) b
 	localTLS := identity.TLS{Source: source, Verifier: verifier, Now: time.Now}
 	return func(r *catalog.Replica) bool {
 		expectedPeer := identity.AllowID(identity.ReplicaID(trustDomain, r.Region, r.Name))
-		c, err := port.DialTLS(context.Background(), r.PeerAddress, localTLS.Client(port.GRPC, expectedPeer), 2*time.Second)
+		c, err := port.DialTLS(ctx, r.PeerAddress, localTLS.Client(port.GRPC, expectedPeer), 2*time.Second)
 		return err == nil && c.Close() == nil
 	}, nil
 }
@@ -126,6 +127,8 @@ type RestoreOptions struct {
 	// Runs is called for each replica of the region that is still running. Such a replica must be stopped, or
 	// two copies of the region exist. If Runs is nil, no replica is contacted.
 	Runs func(catalog.Replica)
+
+	network sockets.Network // nil, except for tests in virtual time
 }
 
 // Restore restores a region from a backup, with one replica as its only member. At its first start, the
@@ -153,7 +156,7 @@ func Restore(o RestoreOptions) (catalog.Replica, error) {
 		replica, err = info.Replica, restoreInPlace(dir, info.Replica, head, archive, o.Key)
 	}
 	if err == nil && o.Runs != nil {
-		reportRunning(dir, head, o.Runs)
+		reportRunning(sockets.With(context.Background(), o.network), dir, head, o.Runs)
 	}
 	return replica, err
 }
@@ -182,8 +185,8 @@ func restoreInPlace(dir datadir.Dir, replica catalog.Replica, head backupHeader,
 }
 
 // reportRunning contacts all replicas in the backup concurrently, and reports those that are running.
-func reportRunning(dir datadir.Dir, head backupHeader, report func(catalog.Replica)) {
-	isRunning, err := runningCheck(dir, head.TrustDomain)
+func reportRunning(ctx context.Context, dir datadir.Dir, head backupHeader, report func(catalog.Replica)) {
+	isRunning, err := runningCheck(ctx, dir, head.TrustDomain)
 	if err != nil {
 		return // the restore has succeeded, and the agent reports this error when it starts
 	}

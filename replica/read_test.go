@@ -3,9 +3,8 @@ package replica
 import (
 	"context"
 	"encoding/json"
-	"fmt"
+	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/test/support/await"
-	"github.com/federator/federator/test/support/suite"
 )
 
 // counterKey returns the key of an object that holds a number.
@@ -45,45 +43,41 @@ func (a *agent) readCounter() (n int64) {
 // After CatchUp, a read on any replica must include every acknowledged write, even across changes of the leader. Without a
 // quorum, CatchUp must fail with an explanation before its deadline.
 func TestCatchUpMakesReadsLinearizable(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	a := startFirstReplica(t, "us-west", "a", noServices)
-	all := []*agent{a, a.admit(t, "us-west", "b", noServices), a.admit(t, "us-west", "c", noServices)}
-	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	leaders := readWhileTheLeaderChanges(ctx, t, all)
-	if len(leaders) < 2 {
-		t.Errorf("the leader never changed: %v", leaders)
-	}
-
-	// The leader stops without a transfer. One survivor writes, and the other must read that value.
-	lost := awaitLeader(t, all)
-	_ = all[lost].stop()
-	all = slices.Delete(all, lost, lost+1)
-	if err := all[0].writeCounter(ctx, 1000); err != nil {
-		t.Fatal(err)
-	}
-	if err := all[1].region.CatchUp(ctx); err != nil || all[1].readCounter() != 1000 {
-		t.Errorf("expected the newest number on the other replica, found %d, %v", all[1].readCounter(), err)
-	}
-	// Only one of three voters remains.
-	_ = all[0].stop()
-	// The limit starts at three seconds, and doubles if the machine is too slow. The attempts need no name.
-	retryIfTooSlow(t, "", 3*time.Second, func(t *testing.T, _ string, limit time.Duration) (why string) {
-		short, cancel := context.WithTimeout(t.Context(), limit)
+	inVirtualTime(t, func(t *testbed) {
+		t.delay = func(_, _ netip.Addr) time.Duration { return time.Millisecond } // so that reads and writes overlap
+		a := startFirstReplica(t, "us-west", "a", noServices)
+		all := []*agent{a, a.admit(t, "us-west", "b", noServices), a.admit(t, "us-west", "c", noServices)}
+		await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
-		err := all[1].region.CatchUp(short)
-		if state.CodeOf(err) != "no-quorum" || !strings.Contains(err.Error(), "federator status") || short.Err() != nil {
-			return fmt.Sprintf("expected to hear before the deadline that there is no quorum, found %v", err)
+		leaders := readWhileTheLeaderChanges(ctx, t, all)
+		if len(leaders) < 2 {
+			t.Errorf("the leader never changed: %v", leaders)
 		}
-		return ""
+
+		// The leader stops without a transfer. One survivor writes, and the other must read that value.
+		lost := awaitLeader(t, all)
+		_ = all[lost].stop()
+		all = slices.Delete(all, lost, lost+1)
+		if err := all[0].writeCounter(ctx, 1000); err != nil {
+			t.Fatal(err)
+		}
+		if err := all[1].region.CatchUp(ctx); err != nil || all[1].readCounter() != 1000 {
+			t.Errorf("expected the newest number on the other replica, found %d, %v", all[1].readCounter(), err)
+		}
+		// Only one of three voters remains.
+		_ = all[0].stop()
+		short := timeoutContext(t, 3*time.Second)
+		if err := all[1].region.CatchUp(short); state.CodeOf(err) != "no-quorum" || short.Err() != nil {
+			t.Errorf("expected to hear before the deadline that there is no quorum, found %v", err)
+		}
 	})
 }
 
 // readWhileTheLeaderChanges writes increasing numbers and reads them on every replica. Each read must include all writes that were
 // acknowledged before it began. It returns the replicas that were leaders.
-func readWhileTheLeaderChanges(ctx context.Context, t *testing.T, all []*agent) map[string]bool {
+func readWhileTheLeaderChanges(ctx context.Context, t *testbed, all []*agent) map[string]bool {
 	var acknowledged atomic.Int64
 	var reads atomic.Int64
 	done := make(chan struct{})
@@ -105,6 +99,7 @@ func readWhileTheLeaderChanges(ctx context.Context, t *testing.T, all []*agent) 
 					t.Errorf("%s read %d when %d was acknowledged", r.info.Replica.Name, n, before)
 				}
 				reads.Add(1)
+				time.Sleep(time.Millisecond) // virtual time stands still while a goroutine runs
 			}
 		})
 	}

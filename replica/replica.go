@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/addresses"
 	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/identity/jwtsvid"
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube"
@@ -65,14 +66,16 @@ type launch struct {
 	running wait.Clock // measures running time, and aligns the wake-ups of the loops and streams
 	closers []func() error
 
-	wallClock   func() time.Time // the machine's clock
-	beforeWrite func()           // for tests: delays Raft's writes to the disk
+	wallClock   func() time.Time       // the machine's clock
+	newJWTKey   func() ([]byte, error) // tests reuse keys, because an RSA key is slow to create
+	beforeWrite func()                 // for tests: delays Raft's writes to the disk
+	pollsFiles  bool                   // for tests: a goroutine that waits for file notifications would stop a virtual clock
 	// beforeServing is nil, except in tests that cannot open the ports of DNS and xDS.
 	beforeServing func()
 }
 
 func newLaunch(cfg Config) *launch {
-	return &launch{cfg: cfg, dir: datadir.Dir(cfg.DataDir), started: time.Now(), wallClock: time.Now}
+	return &launch{cfg: cfg, dir: datadir.Dir(cfg.DataDir), started: time.Now(), wallClock: time.Now, newJWTKey: jwtsvid.NewKey}
 }
 
 // Pod describes the StatefulSet pod that a replica runs in.

@@ -5,14 +5,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"log/slog"
-	mathrand "math/rand/v2"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,29 +17,11 @@ import (
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/support/await"
-	"github.com/federator/federator/test/support/suite"
+	"github.com/federator/federator/test/support/must"
 )
 
-// agent is a real replica that runs within the test, on loopback addresses. Most tests create one with startFirstReplica, and
-// add more replicas and regions with admit.
-type agent struct {
-	*Replica
-	stop    func() error
-	logFile string // has the log at level Info and above
-}
-
-// logged returns the agent's log so far.
-func (a *agent) logged(t *testing.T) string {
-	t.Helper()
-	output, err := os.ReadFile(a.logFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(output)
-}
-
 // newPlace returns the data directory and free loopback addresses of a new replica in the cluster REGION-1.
-func newPlace(t *testing.T, region, name string) Place {
+func newPlace(t testing.TB, region, name string) Place {
 	t.Helper()
 	return Place{
 		DataDir: t.TempDir(), Region: region, Cluster: region + "-1", Zone: "a", Name: name,
@@ -52,104 +29,8 @@ func newPlace(t *testing.T, region, name string) Place {
 	}
 }
 
-// Replicas use ports below the ephemeral range. Otherwise an outgoing connection could take a port before its replica starts, or
-// while it is down.
-const firstPort, portCount = 10_000, 7_000
-
-// lastPort cycles through the range from a random start, so that a test does not get a port that a parallel test has reserved but
-// is not using.
-var lastPort = func() *atomic.Uint32 {
-	var n atomic.Uint32
-	n.Store(mathrand.Uint32N(portCount))
-	return &n
-}()
-
-// freeAddress returns an address of this machine that is free for TCP and UDP.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	for range 1000 {
-		address := fmt.Sprintf("127.0.0.1:%d", firstPort+lastPort.Add(1)%portCount)
-		tcp, err := net.Listen("tcp", address)
-		if err != nil {
-			continue
-		}
-		udp, err := net.ListenPacket("udp", address)
-		_ = tcp.Close()
-		if err != nil {
-			continue
-		}
-		_ = udp.Close()
-		return address
-	}
-	t.Fatal("expected a free port from 10000 to 16999, found none in 1000 tries")
-	return ""
-}
-
-// start runs the replica of a data directory until the test ends or stops it.
-func start(t *testing.T, p Place, services string) *agent {
-	t.Helper()
-	return startWith(t, p, Config{Services: services})
-}
-
-func startWith(t *testing.T, p Place, cfg Config) *agent {
-	t.Helper()
-	return startReplica(t, p, cfg, time.Now)
-}
-
-func startReplica(t *testing.T, p Place, cfg Config, wallClock func() time.Time, changes ...func(*launch)) *agent {
-	t.Helper()
-	level := slog.LevelError
-	if testing.Verbose() {
-		level = slog.LevelInfo
-	}
-	logFile, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = logFile.Close() }) // cleanups run in reverse order, so the replica stops first
-	log := slog.New(slog.NewMultiHandler(
-		slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}), slog.NewTextHandler(logFile, nil)))
-	socket := filepath.Join(t.TempDir(), "s")
-	cfg.DataDir = p.DataDir
-	cfg.Listen.HTTP = "off"
-	cfg.Listen.Socket = socket
-	cfg.DefaultCheckNetworks = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} // other addresses in tests are made up
-	cfg = cfg.WithDefaults()
-	l := newLaunch(cfg)
-	l.wallClock = wallClock
-	for _, change := range changes {
-		change(l)
-	}
-	r, err := l.open(t.Context(), log)
-	if err != nil {
-		_ = l.close()
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() {
-		err := r.run(ctx)
-		if ctx.Err() == nil {
-			t.Logf("replica %s of %s ended by itself: %v", r.info.Replica.Name, r.info.Replica.Region, err)
-		}
-		done <- err
-	}()
-	stopped := false
-	a := &agent{Replica: r, logFile: logFile.Name(), stop: func() error {
-		if stopped {
-			return nil
-		}
-		stopped = true
-		cancel()
-		err := <-done
-		return errors.Join(err, r.close())
-	}}
-	t.Cleanup(func() { _ = a.stop() })
-	return a
-}
-
 // joinToken makes a join token of the agent's region.
-func (a *agent) joinToken(t *testing.T) token.Token {
+func (a *agent) joinToken(t *testbed) token.Token {
 	t.Helper()
 	tok := token.Token{
 		TrustDomain: a.info.TrustDomain, Region: a.info.Replica.Region,
@@ -163,7 +44,7 @@ func (a *agent) joinToken(t *testing.T) token.Token {
 		t.Fatal(err)
 	}
 	hash := tok.Secret.Hash()
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	_, err = a.region.Propose(ctx, a.region.Meta(), &state.CreateToken{
 		ID: tok.ID, Hash: hash[:], Purpose: token.JoinPurpose{}.String(), Expires: tok.Expires,
@@ -175,7 +56,7 @@ func (a *agent) joinToken(t *testing.T) token.Token {
 }
 
 // admit joins a new replica with a token of the agent and starts it.
-func (a *agent) admit(t *testing.T, region, name, services string) *agent {
+func (a *agent) admit(t *testbed, region, name, services string) *agent {
 	t.Helper()
 	p := newPlace(t, region, name)
 	a.join(t, p)
@@ -185,9 +66,9 @@ func (a *agent) admit(t *testing.T, region, name, services string) *agent {
 // join fills the data directory of a new replica with a token of the agent. Join
 // gives up after a few seconds in which the region cannot decide, for example while
 // it elects; calling it again is safe.
-func (a *agent) join(t *testing.T, p Place) {
+func (a *agent) join(t *testbed, p Place) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	tok := a.joinToken(t)
 	for {
@@ -203,7 +84,7 @@ func (a *agent) join(t *testing.T, p Place) {
 }
 
 // startFirstReplica creates the trust domain test.example and runs its first replica. services is the path of a services file.
-func startFirstReplica(t *testing.T, region, name, services string) *agent {
+func startFirstReplica(t *testbed, region, name, services string) *agent {
 	t.Helper()
 	p := newPlace(t, region, name)
 	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
@@ -223,41 +104,44 @@ const noServices = ""
 const withForce, withoutForce = true, false
 
 // writeServices writes a services file in which shop/checkout has one endpoint, and returns its path.
-func writeServices(t *testing.T, address string) string {
+func writeServices(t *testbed, address string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "services.yaml")
 	doc := fmt.Sprintf("services:\n  - name: shop/checkout\n    ports: [{name: http, port: 80, protocol: TCP}]\n    endpoints: [{address: %s, zone: a}]\n", address)
 	if err := os.WriteFile(path, []byte(doc), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// A replica waits for the writer of a new file to finish. The file system's clock also differs from a virtual one.
+	must.OK(t, os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour)))
 	return path
 }
 
 // Both regions export shop/checkout. After eu-central has joined, all four replicas must have the backends of both regions.
 func TestJoinReplicatesServicesBetweenRegions(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
-	westB := west.admit(t, "us-west", "b", writeServices(t, "127.0.0.11"))
-	westC := west.admit(t, "us-west", "c", writeServices(t, "127.0.0.11"))
-	await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, west) })
-	eu := westB.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	for _, a := range []*agent{west, westB, westC, eu} {
-		await.True(t, waitTimeout, a.info.Replica.Region+"/"+a.info.Replica.Name+" knows both regions' endpoints", func() bool {
-			s := a.catalog.Service(checkout)
-			return s != nil && len(s.Backends) == 2
+	inVirtualTime(t, func(t *testbed) {
+		checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
+		west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+		westB := west.admit(t, "us-west", "b", writeServices(t, "127.0.0.11"))
+		westC := west.admit(t, "us-west", "c", writeServices(t, "127.0.0.11"))
+		await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, west) })
+		eu := westB.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
+		for _, a := range []*agent{west, westB, westC, eu} {
+			await.True(t, waitTimeout, a.info.Replica.Region+"/"+a.info.Replica.Name+" knows both regions' endpoints", func() bool {
+				s := a.catalog.Service(checkout)
+				return s != nil && len(s.Backends) == 2
+			})
+		}
+		await.True(t, waitTimeout, "eu-central has heartbeats from us-west", func() bool {
+			silent, _ := eu.gossip.Reach()
+			isSilent, known := silent["us-west"]
+			return known && !isSilent
 		})
-	}
-	await.True(t, waitTimeout, "eu-central has heartbeats from us-west", func() bool {
-		silent, _ := eu.gossip.Reach()
-		isSilent, known := silent["us-west"]
-		return known && !isSilent
 	})
 }
 
 // backup writes a backup file of the agent's region.
-func (a *agent) backup(t *testing.T, recipients ...string) string {
+func (a *agent) backup(t *testbed, recipients ...string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "backup")
 	f, err := os.Create(path)
@@ -272,7 +156,7 @@ func (a *agent) backup(t *testing.T, recipients ...string) string {
 	if _, err := f.Write(head); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.writeBackupState(context.Background(), f, head); err != nil {
+	if err := a.writeBackupState(t.Context(), f, head); err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -292,150 +176,157 @@ func backendRegions(a *agent, name string) (regions []string) {
 // eu-central is restored from a backup into an empty data directory. The region moves from epoch 1 to epoch 2, so that us-west
 // replaces its copy with the restored state.
 func TestRegionIsRestoredOnANewMachineUnderAHigherEpoch(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
-	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool {
-		return len(backendRegions(west, "shop/checkout")) == 2
-	})
-	key, err := identity.NewSealKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := eu.backup(t, key.Recipient())
-	restore := func(p Place) (running []string) {
-		f, err := os.Open(path)
+	inVirtualTime(t, func(t *testbed) {
+		west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+		eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
+		await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool {
+			return len(backendRegions(west, "shop/checkout")) == 2
+		})
+		key, err := identity.NewSealKey()
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer f.Close()
-		report := func(r catalog.Replica) { running = append(running, r.Region+"/"+r.Name) }
-		if _, err := Restore(RestoreOptions{Place: p, Archive: f, Key: key.Secret(), Runs: report}); err != nil {
-			t.Fatal(err)
+		path := eu.backup(t, key.Recipient())
+		restore := func(p Place) (running []string) {
+			f, err := os.Open(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			report := func(r catalog.Replica) { running = append(running, r.Region+"/"+r.Name) }
+			if _, err := Restore(RestoreOptions{Place: p, Archive: f, Key: key.Secret(), Runs: report, network: t.sockets}); err != nil {
+				t.Fatal(err)
+			}
+			return running
 		}
-		return running
-	}
-	// A restore while the original replica is running must report that replica.
-	if got := restore(newPlace(t, "eu-central", "early")); !slices.Equal(got, []string{"eu-central/a"}) {
-		t.Errorf("Restore reported %q as running, want eu-central/a", got)
-	}
-	_ = eu.stop()
-	p := newPlace(t, "eu-central", "z")
-	if got := restore(p); len(got) != 0 {
-		t.Errorf("Restore reported %q as running, want none", got)
-	}
-	restored := start(t, p, writeServices(t, "127.0.0.22"))
-	await.True(t, waitTimeout, "us-west takes the restored region's new epoch", func() bool {
-		return west.catalog.Version("eu-central").Epoch == 2 && len(backendRegions(west, "shop/checkout")) == 2
+		// A restore while the original replica is running must report that replica.
+		if got := restore(newPlace(t, "eu-central", "early")); !slices.Equal(got, []string{"eu-central/a"}) {
+			t.Errorf("Restore reported %q as running, want eu-central/a", got)
+		}
+		_ = eu.stop()
+		p := newPlace(t, "eu-central", "z")
+		if got := restore(p); len(got) != 0 {
+			t.Errorf("Restore reported %q as running, want none", got)
+		}
+		restored := start(t, p, writeServices(t, "127.0.0.22"))
+		await.True(t, waitTimeout, "us-west takes the restored region's new epoch", func() bool {
+			return west.catalog.Version("eu-central").Epoch == 2 && len(backendRegions(west, "shop/checkout")) == 2
+		})
+		checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
+		await.True(t, waitTimeout, "the endpoints of the new machine's services file", func() bool {
+			s := west.catalog.Service(checkout)
+			// Backends are ordered by region, so that of eu-central comes first.
+			return s != nil && len(s.Backends) == 2 && s.Backends[0].Set.Endpoints[0].Address.String() == "127.0.0.22"
+		})
+		if got := restored.members.Of("eu-central"); len(got) != 1 || got[0].Name != "z" {
+			t.Fatalf("the restored region has one replica, z; found %v", got)
+		}
+		restored.admit(t, "eu-central", "y", noServices) // the restored region must be able to admit replicas
 	})
-	checkout := catalog.ServiceName{Namespace: "shop", Name: "checkout"}
-	await.True(t, waitTimeout, "the endpoints of the new machine's services file", func() bool {
-		s := west.catalog.Service(checkout)
-		// Backends are ordered by region, so that of eu-central comes first.
-		return s != nil && len(s.Backends) == 2 && s.Backends[0].Set.Endpoints[0].Address.String() == "127.0.0.22"
-	})
-	if got := restored.members.Of("eu-central"); len(got) != 1 || got[0].Name != "z" {
-		t.Fatalf("the restored region has one replica, z; found %v", got)
-	}
-	restored.admit(t, "eu-central", "y", noServices) // the restored region must be able to admit replicas
 }
 
 // After "region recover", eu-central must move from epoch 1 to epoch 2, and us-west must still have its services.
 func TestRecoverRegionContinuesWithOneReplica(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
-	p := newPlace(t, "eu-central", "a")
-	west.join(t, p)
-	eu := start(t, p, writeServices(t, "127.0.0.21"))
-	await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool {
-		return len(backendRegions(west, "shop/checkout")) == 2
-	})
-	_ = eu.stop()
-	if _, err := RecoverRegion(p.DataDir); err != nil {
-		t.Fatal(err)
-	}
-	start(t, p, writeServices(t, "127.0.0.21"))
-	await.True(t, waitTimeout, "us-west takes the recovered region's new epoch", func() bool {
-		return west.catalog.Version("eu-central").Epoch == 2 && len(backendRegions(west, "shop/checkout")) == 2
+	inVirtualTime(t, func(t *testbed) {
+		west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+		p := newPlace(t, "eu-central", "a")
+		west.join(t, p)
+		eu := start(t, p, writeServices(t, "127.0.0.21"))
+		await.True(t, waitTimeout, "us-west knows eu-central's endpoints", func() bool {
+			return len(backendRegions(west, "shop/checkout")) == 2
+		})
+		_ = eu.stop()
+		if _, err := RecoverRegion(p.DataDir); err != nil {
+			t.Fatal(err)
+		}
+		start(t, p, writeServices(t, "127.0.0.21"))
+		await.True(t, waitTimeout, "us-west takes the recovered region's new epoch", func() bool {
+			return west.catalog.Version("eu-central").Epoch == 2 && len(backendRegions(west, "shop/checkout")) == 2
+		})
 	})
 }
 
 // Removing a reachable region requires force. Afterwards, each of the two regions must drop the other's endpoints.
 func TestRemovedRegionIsForgottenAndLearnsIt(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
-	eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
-	await.True(t, waitTimeout, "both regions to know each other", func() bool {
-		return len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2
-	})
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
-	defer cancel()
-	await.True(t, waitTimeout, "gossip hears eu-central", func() bool {
-		silent, _ := west.gossip.Reach()
-		isSilent, known := silent["eu-central"]
-		return known && !isSilent
-	})
-	if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", withoutForce); err == nil {
-		t.Fatal("a region whose replicas answer must not be removed without force")
-	}
-	if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", withForce); err != nil {
-		t.Fatal(err)
-	}
-	await.True(t, waitTimeout, "us-west forgets eu-central", func() bool { return len(backendRegions(west, "shop/checkout")) == 1 })
-	await.True(t, waitTimeout, "eu-central learns that it was removed and serves its own clients only", func() bool {
-		got := backendRegions(eu, "shop/checkout")
-		return eu.certs.IsRevoked() && len(got) == 1 && got[0] == "eu-central"
+	inVirtualTime(t, func(t *testbed) {
+		west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))
+		eu := west.admit(t, "eu-central", "a", writeServices(t, "127.0.0.21"))
+		await.True(t, waitTimeout, "both regions to know each other", func() bool {
+			return len(backendRegions(west, "shop/checkout")) == 2 && len(backendRegions(eu, "shop/checkout")) == 2
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+		defer cancel()
+		await.True(t, waitTimeout, "gossip hears eu-central", func() bool {
+			silent, _ := west.gossip.Reach()
+			isSilent, known := silent["eu-central"]
+			return known && !isSilent
+		})
+		if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", withoutForce); err == nil {
+			t.Fatal("a region whose replicas answer must not be removed without force")
+		}
+		if _, err := west.authority.Remove(ctx, "eu-central", "tester", "test", withForce); err != nil {
+			t.Fatal(err)
+		}
+		await.True(t, waitTimeout, "us-west forgets eu-central", func() bool { return len(backendRegions(west, "shop/checkout")) == 1 })
+		await.True(t, waitTimeout, "eu-central learns that it was removed and serves its own clients only", func() bool {
+			got := backendRegions(eu, "shop/checkout")
+			return eu.certs.IsRevoked() && len(got) == 1 && got[0] == "eu-central"
+		})
 	})
 }
 
 // A rotation that starts in us-west must replace the gossip key in both regions, which must stay reachable.
 func TestGossipKeyIsRotatedEverywhere(t *testing.T) {
-	suite.Long.Require(t)
 	t.Parallel()
-	west := startFirstReplica(t, "us-west", "a", noServices)
-	eu := west.admit(t, "eu-central", "a", noServices)
-	await.True(t, waitTimeout, "they know each other", func() bool { return west.members.AllImported() && eu.members.AllImported() })
-	old := west.keystore.Ring.List()
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
-	defer cancel()
-	if err := west.rotator.RotateKeyring(ctx, nil); err != nil {
-		t.Fatal(err)
-	}
-	for _, a := range []*agent{west, eu} {
-		await.True(t, waitTimeout, a.info.Replica.Region+" holds only the new key", func() bool {
-			now := a.keystore.Ring.List()
-			return len(now) == 1 && now[0] != old[0]
+	inVirtualTime(t, func(t *testbed) {
+		west := startFirstReplica(t, "us-west", "a", noServices)
+		eu := west.admit(t, "eu-central", "a", noServices)
+		await.True(t, waitTimeout, "they know each other", func() bool { return west.members.AllImported() && eu.members.AllImported() })
+		old := west.keystore.Ring.List()
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+		defer cancel()
+		if err := west.rotator.RotateKeyring(ctx, nil); err != nil {
+			t.Fatal(err)
+		}
+		for _, a := range []*agent{west, eu} {
+			await.True(t, waitTimeout, a.info.Replica.Region+" holds only the new key", func() bool {
+				now := a.keystore.Ring.List()
+				return len(now) == 1 && now[0] != old[0]
+			})
+		}
+		await.True(t, waitTimeout, "the regions have not lost sight of each other", func() bool {
+			silent, _ := eu.gossip.Reach()
+			return !silent["us-west"]
 		})
-	}
-	await.True(t, waitTimeout, "the regions have not lost sight of each other", func() bool {
-		silent, _ := eu.gossip.Reach()
-		return !silent["us-west"]
 	})
 }
 
 // The audit trail names the local user who recovered the region, as uid:UID@REPLICA.
 func TestRecoverRegionIsAudited(t *testing.T) {
-	p := newPlace(t, "us-west", "a")
-	if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
-		t.Fatal(err)
-	}
-	a := start(t, p, noServices)
-	await.True(t, waitTimeout, "the region is founded", func() bool { return a.keystore.Keyring().Version > 0 })
-	_ = a.stop()
-	if _, err := RecoverRegion(p.DataDir); err != nil {
-		t.Fatal(err)
-	}
-	a = start(t, p, noServices)
-	await.True(t, waitTimeout, "the trail says who recovered it", func() bool {
-		found := false
-		a.region.Read(func(s *state.State) {
-			for _, e := range s.Audit(0) { // 0 means no limit
-				found = found || e.Action == "recover" && e.Actor == fmt.Sprintf("uid:%d@a", os.Getuid())
-			}
+	t.Parallel()
+	inVirtualTime(t, func(t *testbed) {
+		p := newPlace(t, "us-west", "a")
+		if _, err := Init(InitOptions{Place: p, TrustDomain: "test.example"}); err != nil {
+			t.Fatal(err)
+		}
+		a := start(t, p, noServices)
+		await.True(t, waitTimeout, "the region is founded", func() bool { return a.keystore.Keyring().Version > 0 })
+		_ = a.stop()
+		if _, err := RecoverRegion(p.DataDir); err != nil {
+			t.Fatal(err)
+		}
+		a = start(t, p, noServices)
+		await.True(t, waitTimeout, "the trail says who recovered it", func() bool {
+			found := false
+			a.region.Read(func(s *state.State) {
+				for _, e := range s.Audit(0) { // 0 means no limit
+					found = found || e.Action == "recover" && e.Actor == fmt.Sprintf("uid:%d@a", os.Getuid())
+				}
+			})
+			return found
 		})
-		return found
 	})
 }

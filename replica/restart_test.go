@@ -14,7 +14,7 @@ import (
 var restartedSet = catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
 
 // startWithSnapshot returns a running replica whose Raft snapshot has one service.
-func startWithSnapshot(t *testing.T) *agent {
+func startWithSnapshot(t *testbed) *agent {
 	t.Helper()
 	a := startFirstReplica(t, "west", "a", writeServices(t, "10.0.0.1"))
 	await.True(t, waitTimeout, "the service is published", func() bool { return a.catalog.Set("west", restartedSet) != nil })
@@ -25,7 +25,7 @@ func startWithSnapshot(t *testing.T) *agent {
 }
 
 // reopen stops a replica and opens its storage again, without running its components.
-func reopen(t *testing.T, a *agent) *storage {
+func reopen(t *testbed, a *agent) *storage {
 	t.Helper()
 	if err := a.stop(); err != nil {
 		t.Fatal(err)
@@ -38,42 +38,48 @@ func reopen(t *testing.T, a *agent) *storage {
 // To save memory, the catalog and the Raft state must point to the same endpoint set, although they are loaded from different files.
 func TestRestartSharesSetsWithRaftState(t *testing.T) {
 	t.Parallel()
-	r := reopen(t, startWithSnapshot(t))
-	var stored *catalog.EndpointSet
-	r.region.Read(func(s *state.State) { stored = s.Set(restartedSet) })
-	if cached := r.catalog.Set("west", restartedSet); cached == nil || cached != stored {
-		t.Errorf("the catalog has the set %p, the Raft state has %p", cached, stored)
-	}
+	inVirtualTime(t, func(t *testbed) {
+		r := reopen(t, startWithSnapshot(t))
+		var stored *catalog.EndpointSet
+		r.region.Read(func(s *state.State) { stored = s.Set(restartedSet) })
+		if cached := r.catalog.Set("west", restartedSet); cached == nil || cached != stored {
+			t.Errorf("the catalog has the set %p, the Raft state has %p", cached, stored)
+		}
+	})
 }
 
 // At startup, DNS waits until the cluster's services are known (sourceKnown). After a restart they are in the stored catalog, so DNS
 // need not wait for the services file to be read.
 func TestRestartDoesNotWaitForServicesFile(t *testing.T) {
 	t.Parallel()
-	// The replica belongs to the region west, and has one stored service.
-	r := &sources{featureParts: &featureParts{network: &network{storage: reopen(t, startWithSnapshot(t))}}}
-	r.publisher = publisher.New(publisher.Config{Feeds: []*publisher.Feed{{Origin: "file"}}}, nil, r.metrics) // not read yet
-	if !r.sourceKnown() {
-		t.Error("DNS waits although the cluster's services are stored")
-	}
-	r.catalog.Forget("west")
-	if r.sourceKnown() {
-		t.Error("DNS does not wait although the catalog lacks the cluster's services")
-	}
+	inVirtualTime(t, func(t *testbed) {
+		// The replica belongs to the region west, and has one stored service.
+		r := &sources{featureParts: &featureParts{network: &network{storage: reopen(t, startWithSnapshot(t))}}}
+		r.publisher = publisher.New(publisher.Config{Feeds: []*publisher.Feed{{Origin: "file"}}}, nil, r.metrics) // not read yet
+		if !r.sourceKnown() {
+			t.Error("DNS waits although the cluster's services are stored")
+		}
+		r.catalog.Forget("west")
+		if r.sourceKnown() {
+			t.Error("DNS does not wait although the catalog lacks the cluster's services")
+		}
+	})
 }
 
 // After a restart, the catalog from the disk cache is ahead of the Raft state until the log has been replayed. pull, which updates
 // the catalog from that state, runs for every replayed entry. It must not copy the whole state each time, as Own does, so it may
 // make at most half as many allocations.
 func TestCatalogThatIsAheadDoesNotCopyTheRaftState(t *testing.T) {
-	r := reopen(t, startWithSnapshot(t))
-	ahead := r.region.Own()
-	ahead.Version.Seq += 1000
-	if err := r.tee.Reset(ahead); err != nil {
-		t.Fatal(err)
-	}
-	pull := testing.AllocsPerRun(1000, func() { _ = r.follower.pull() })
-	if copying := testing.AllocsPerRun(1000, func() { r.region.Own() }); pull > copying/2 {
-		t.Errorf("an update of the catalog makes %v allocations, and a copy of the state %v", pull, copying)
-	}
+	inVirtualTime(t, func(t *testbed) {
+		r := reopen(t, startWithSnapshot(t))
+		ahead := r.region.Own()
+		ahead.Version.Seq += 1000
+		if err := r.tee.Reset(ahead); err != nil {
+			t.Fatal(err)
+		}
+		pull := testing.AllocsPerRun(1000, func() { _ = r.follower.pull() })
+		if copying := testing.AllocsPerRun(1000, func() { r.region.Own() }); pull > copying/2 {
+			t.Errorf("an update of the catalog makes %v allocations, and a copy of the state %v", pull, copying)
+		}
+	})
 }

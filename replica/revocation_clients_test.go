@@ -7,13 +7,11 @@ import (
 	"net"
 	"strings"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/federation/datadir"
@@ -31,21 +29,19 @@ import (
 // whether a revocation affects connections that are already open.
 
 // localOperator returns a client of the agent's socket.
-func (a *agent) localOperator(t *testing.T) pb.OperatorClient {
-	conn := must.Get(grpc.NewClient("unix:"+a.cfg.Listen.Socket, grpc.WithTransportCredentials(insecure.NewCredentials())))
-	t.Cleanup(func() { _ = conn.Close() })
-	return pb.NewOperatorClient(conn)
+func (a *agent) localOperator(t *testbed) pb.OperatorClient {
+	return pb.NewOperatorClient(a.localConn(t))
 }
 
 // dialOnce creates a client, and repeats its first call until it succeeds. After that the client never reconnects.
-func dialOnce(t *testing.T, source *identity.Source, to *agent, firstCall func(*grpc.ClientConn) error) {
+func dialOnce(t *testbed, source *identity.Source, to *agent, firstCall func(*grpc.ClientConn) error) {
 	t.Helper()
 	var connected atomic.Bool
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		if connected.Load() {
 			return nil, errors.New("the connection was closed")
 		}
-		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+		return t.dial(ctx, address)
 	}
 	config := identity.TLS{Source: source, Verifier: to.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(to.info.TrustDomain))
 	conn := must.Get(grpc.NewClient("passthrough:///"+to.info.Replica.PeerAddress,
@@ -56,7 +52,7 @@ func dialOnce(t *testing.T, source *identity.Source, to *agent, firstCall func(*
 }
 
 // createOperator creates an admin and returns its certificate and key.
-func createOperator(t *testing.T, by pb.OperatorClient, name string) *identity.Source {
+func createOperator(t *testbed, by pb.OperatorClient, name string) *identity.Source {
 	t.Helper()
 	source := must.Get(identity.NewSource())
 	csr := must.Get(source.Request(identity.OperatorID("test.example", name), nil, nil))
@@ -76,7 +72,7 @@ type operatorClient struct {
 }
 
 // connectOperator returns once the operator's connection works.
-func connectOperator(t *testing.T, source *identity.Source, to *agent) *operatorClient {
+func connectOperator(t *testbed, source *identity.Source, to *agent) *operatorClient {
 	t.Helper()
 	c := &operatorClient{}
 	dialOnce(t, source, to, func(conn *grpc.ClientConn) error {
@@ -88,19 +84,19 @@ func connectOperator(t *testing.T, source *identity.Source, to *agent) *operator
 }
 
 // call makes a read-only call, to find out whether the operator still has access.
-func (c *operatorClient) call(t *testing.T) error {
+func (c *operatorClient) call(t *testbed) error {
 	_, err := c.ListTokens(timeoutContext(t, waitTimeout), &pb.ListTokensRequest{})
 	return err
 }
 
-func (c *operatorClient) awaitDenial(t *testing.T, reason string) {
+func (c *operatorClient) awaitDenial(t *testbed, reason string) {
 	t.Helper()
 	await.Until(t, 2*waitTimeout, "a denial", func() error {
 		return containsAll(fmt.Sprint(c.call(t)), codes.PermissionDenied.String(), reason)
 	})
 }
 
-func (c *operatorClient) awaitDisconnect(t *testing.T) {
+func (c *operatorClient) awaitDisconnect(t *testbed) {
 	t.Helper()
 	await.True(t, waitTimeout, "the operator's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
 }
@@ -111,11 +107,11 @@ type replicaClient struct {
 	ended chan error
 }
 
-func connectReplica(t *testing.T, source *identity.Source, to *agent) *replicaClient {
+func connectReplica(t *testbed, source *identity.Source, to *agent) *replicaClient {
 	t.Helper()
 	c := &replicaClient{ended: make(chan error, 1)}
 	dialOnce(t, source, to, func(conn *grpc.ClientConn) error { c.conn = conn; return c.call(t) })
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
 	stream := must.Get(pb.NewReplicationClient(c.conn).Watch(ctx, &pb.WatchRequest{Region: to.info.Replica.Region, CallerEpoch: 1}))
 	must.Get(stream.Recv())
@@ -130,13 +126,13 @@ func connectReplica(t *testing.T, source *identity.Source, to *agent) *replicaCl
 	return c
 }
 
-func (c *replicaClient) call(t *testing.T) error {
+func (c *replicaClient) call(t *testbed) error {
 	_, err := pb.NewFederationClient(c.conn).GetDirectory(timeoutContext(t, waitTimeout), &pb.GetDirectoryRequest{})
 	return err
 }
 
 // streamEnds waits until the server ends the replication stream, and returns the stream's error.
-func (c *replicaClient) streamEnds(t *testing.T) error {
+func (c *replicaClient) streamEnds(t *testbed) error {
 	t.Helper()
 	select {
 	case err := <-c.ended:
@@ -147,13 +143,13 @@ func (c *replicaClient) streamEnds(t *testing.T) error {
 	}
 }
 
-func (c *replicaClient) awaitDisconnect(t *testing.T) {
+func (c *replicaClient) awaitDisconnect(t *testbed) {
 	t.Helper()
 	_ = c.streamEnds(t)
 	await.True(t, waitTimeout, "the replica's connection is closed", func() bool { return status.Code(c.call(t)) == codes.Unavailable })
 }
 
-func newJoinToken(t *testing.T, by pb.OperatorClient) (join token.Token) {
+func newJoinToken(t *testbed, by pb.OperatorClient) (join token.Token) {
 	t.Helper()
 	await.Until(t, 2*waitTimeout, "creating a join token", func() error {
 		answer, err := by.CreateToken(t.Context(), &pb.CreateTokenRequest{})
@@ -165,7 +161,7 @@ func newJoinToken(t *testing.T, by pb.OperatorClient) (join token.Token) {
 	return join
 }
 
-func joinWith(t *testing.T, join token.Token, region, name string) Place {
+func joinWith(t *testbed, join token.Token, region, name string) Place {
 	t.Helper()
 	p := newPlace(t, region, name)
 	await.Until(t, 2*waitTimeout, "the join of "+name, func() error {
@@ -176,24 +172,24 @@ func joinWith(t *testing.T, join token.Token, region, name string) Place {
 }
 
 // enrol joins a replica without starting it, and returns its certificate and key.
-func enrol(t *testing.T, join token.Token, region, name string) *identity.Source {
+func enrol(t *testbed, join token.Token, region, name string) *identity.Source {
 	t.Helper()
 	return must.Get(identity.OpenSource(datadir.Dir(joinWith(t, join, region, name).DataDir).IdentityDir()))
 }
 
-func enrolAndStart(t *testing.T, join token.Token, region, name string) *agent {
+func enrolAndStart(t *testbed, join token.Token, region, name string) *agent {
 	t.Helper()
 	return start(t, joinWith(t, join, region, name), noServices)
 }
 
-func expectJoinTokenRevoked(t *testing.T, join token.Token) {
+func expectJoinTokenRevoked(t *testbed, join token.Token) {
 	t.Helper()
 	if _, err := Join(t.Context(), JoinOptions{Place: newPlace(t, join.Region, "late"), Token: join}); !errors.Is(err, enroll.ErrUnknownToken) {
 		t.Errorf("expected the join token to be revoked, found %v", err)
 	}
 }
 
-func createMachineToken(t *testing.T, by pb.OperatorClient) enroll.MachineAttempt {
+func createMachineToken(t *testbed, by pb.OperatorClient) enroll.MachineAttempt {
 	t.Helper()
 	created := must.Get(token.Parse(must.Get(by.CreateMachineToken(t.Context(), &pb.CreateMachineTokenRequest{Workload: "shop/db"})).GetToken()))
 	return enroll.MachineAttempt{
@@ -204,7 +200,7 @@ func createMachineToken(t *testing.T, by pb.OperatorClient) enroll.MachineAttemp
 }
 
 // redeemMachine creates and redeems a machine token, and returns the request that renews with it.
-func redeemMachine(t *testing.T, by pb.OperatorClient, at *agent) enroll.MachineAttempt {
+func redeemMachine(t *testbed, by pb.OperatorClient, at *agent) enroll.MachineAttempt {
 	t.Helper()
 	attempt := createMachineToken(t, by)
 	must.Get(at.workloads.MachineSVID(t.Context(), attempt))
@@ -212,7 +208,7 @@ func redeemMachine(t *testing.T, by pb.OperatorClient, at *agent) enroll.Machine
 	return attempt
 }
 
-func expectMachineTokenRevoked(t *testing.T, at *agent, attempt enroll.MachineAttempt) {
+func expectMachineTokenRevoked(t *testbed, at *agent, attempt enroll.MachineAttempt) {
 	t.Helper()
 	if _, err := at.workloads.MachineSVID(t.Context(), attempt); !errors.Is(err, enroll.ErrMachineToken) {
 		t.Errorf("expected the machine token to be revoked, found %v", err)
@@ -220,7 +216,7 @@ func expectMachineTokenRevoked(t *testing.T, at *agent, attempt enroll.MachineAt
 }
 
 // awaitRemedy waits until "federator check" reports a problem with this code whose suggested action contains text.
-func (a *agent) awaitRemedy(t *testing.T, code, text string) {
+func (a *agent) awaitRemedy(t *testbed, code, text string) {
 	t.Helper()
 	await.Until(t, 2*waitTimeout, "check to report "+code, func() error {
 		found := must.Get(a.operatorServer().Check(t.Context(), &pb.CheckRequest{})).GetProblems()

@@ -36,7 +36,7 @@ func (l packetLoss) drops(p virtualnet.Packet) bool {
 func (f *simFederation) addFilter(loss packetLoss, selected func(from, to netip.Addr) bool) {
 	f.filters = append(slices.Clip(f.filters), func(p virtualnet.Packet) bool { return selected(p.From, p.To) && loss.drops(p) })
 	filters := f.filters
-	f.network.SetFilter(func(p virtualnet.Packet) bool {
+	f.t.network.SetFilter(func(p virtualnet.Packet) bool {
 		return slices.ContainsFunc(filters, func(drops func(virtualnet.Packet) bool) bool { return drops(p) })
 	})
 }
@@ -172,7 +172,7 @@ func (f *simFederation) putBackDiskCopy(region *simRegion) {
 func (f *simFederation) heal() {
 	f.logf("all faults end")
 	f.filters = nil
-	f.network.SetFilter(func(virtualnet.Packet) bool { return false })
+	f.t.network.SetFilter(func(virtualnet.Packet) bool { return false })
 	for _, region := range f.regions {
 		for _, n := range region.nodes {
 			n.disk.repair()

@@ -1,11 +1,8 @@
 package replica
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -31,17 +28,16 @@ import (
 	"github.com/federator/federator/test/support/virtualnet"
 )
 
-// simFederation runs whole replicas in virtual time, with their real TLS, gRPC, Raft, gossip and files. They serve no DNS and
-// no xDS, so the tests read the catalog from which those answer.
+// simFederation is a federation in virtual time, with endpoints, faults and invariants. Its replicas serve no DNS and no xDS,
+// so the tests read the catalog from which those answer.
 //
 // Region rN has the addresses 127.77.N.0/24: its replicas from .1, and the endpoints of shop/web from .201, .211 and so on for
 // each of its clusters. Machines that register themselves begin at .240. A [simGrid] has addresses from 127.128.N.0.
 type simFederation struct {
-	t           *testing.T
+	t           *testbed
 	dir         string
 	began       time.Time
 	healed      time.Time // when the faults have ended
-	network     *virtualnet.Network
 	recoveryKey *identity.SealKey
 	regions     []*simRegion
 	filters     []func(virtualnet.Packet) bool
@@ -51,7 +47,6 @@ type simFederation struct {
 	grid        *simGrid // nil unless a cluster is large
 	rolloutEnds []rolloutEnd
 	reached     sync.Map // the keys are the rareStates of this run
-	logs        lockedBuffer
 	// maxClockError is the most that any clock has been wrong.
 	maxClockError time.Duration
 }
@@ -144,17 +139,6 @@ func (d *simDisk) repair() {
 	}
 }
 
-type lockedBuffer struct {
-	mu     sync.Mutex
-	buffer bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buffer.Write(p)
-}
-
 // simulate runs a scenario on a settled federation whose regions r1, r2, … have the given numbers of replicas. r1 is the
 // authority region. Afterwards it heals all faults, and requires the invariants.
 func simulate(t *testing.T, replicas []int, scenario func(*simFederation)) {
@@ -167,29 +151,18 @@ func simulate(t *testing.T, replicas []int, scenario func(*simFederation)) {
 
 // simulateClusters is like simulate, for regions that may have several clusters.
 func simulateClusters(t *testing.T, layouts []simLayout, scenario func(*simFederation)) {
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // replicas distrust a clock in the year 2000
-		f := &simFederation{t: t, dir: memoryDir(t), began: time.Now(), network: virtualnet.New(simDelay)}
+	inVirtualTime(t, func(t *testbed) {
+		f := &simFederation{t: t, dir: t.TempDir(), began: time.Now()}
 		f.deletions.since = map[int]time.Time{}
 		f.deletions.settled = map[int]settledDeletion{}
 		f.ledger.leftOut = map[string][]string{}
-		replay.Begin(t, f.network)
+		replay.Begin(t.T, f.t.network)
 		defer f.close()
 		f.create(layouts)
 		scenario(f)
 		f.heal()
 		f.awaitAgreement()
 	})
-}
-
-// memoryDir returns a temporary directory, in memory if possible, because the replicas sync thousands of writes.
-func memoryDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "federator")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
 }
 
 func regionNumber(addr netip.Addr) byte { return addr.As4()[2] }
@@ -205,7 +178,7 @@ func (f *simFederation) logf(format string, args ...any) {
 	f.t.Helper()
 	line := fmt.Sprintf("%7.1fs ", time.Since(f.began).Seconds()) + fmt.Sprintf(format, args...)
 	f.t.Log(line)
-	fmt.Fprintln(&f.logs, "======", line)
+	fmt.Fprintln(&f.t.logs, "======", line)
 }
 
 // violation fails the test, and lets it go on.
@@ -290,7 +263,7 @@ func (f *simFederation) join(through *simNode, region *simRegion) error {
 		return err
 	}
 	n := f.newNode(region)
-	host := f.network.Host(n.addr)
+	host := f.t.network.Host(n.addr)
 	defer host.Kill()
 	if _, err := Join(sockets.With(ctx, host), JoinOptions{Place: n.place, Token: must.Get(token.Parse(created.GetToken()))}); err != nil {
 		return err
@@ -316,7 +289,7 @@ func (f *simFederation) publishWeb(n *simNode) error {
 		addr := n.cluster.endpoint(i)
 		endpoints += fmt.Sprintf("  - {address: %s}\n", addr)
 		if len(n.cluster.listeners) < webEndpoints {
-			l := must.Get(f.network.Host(addr).Listen("tcp", addr.String()+":80"))
+			l := must.Get(f.t.network.Host(addr).Listen("tcp", addr.String()+":80"))
 			n.cluster.listeners = append(n.cluster.listeners, l)
 			serve(l)
 		}
@@ -358,37 +331,31 @@ func (f *simFederation) start(n *simNode) {
 	cfg.Listen.Peer = n.place.PeerAddress
 	cfg.Listen.Gossip = n.place.GossipAddress
 	cfg.Advertise.Peer = n.place.PeerAddress
-	cfg.Listen.HTTP = "off"
-	cfg.Listen.Socket = filepath.Join(os.DevNull, "socket") // cannot be opened; a real socket would stop the virtual clock
-	l := newLaunch(cfg.WithDefaults())
-	l.wallClock = n.now
-	l.beforeWrite = n.disk.beforeWrite
 	n.servesClients.Store(false)
-	l.beforeServing = func() { n.servesClients.Store(true) }
-	n.host = f.network.Host(n.addr)
-	ctx, cancel := context.WithCancel(sockets.With(context.Background(), n.host))
-	r, err := l.open(ctx, slog.New(slog.NewTextHandler(&f.logs, nil)))
-	if err != nil {
-		cancel()
-		f.t.Fatalf("%s does not start: %v", n, errors.Join(err, l.close()))
-	}
+	a, run := f.t.open(n.addr, cfg, func(l *launch) {
+		l.wallClock = n.now
+		l.beforeWrite = n.disk.beforeWrite
+		l.beforeServing = func() { n.servesClients.Store(true) }
+	})
 	if n.resumes {
-		r.follower.rollback.Started = f.began
+		a.follower.rollback.Started = f.began
 	}
-	var running sync.WaitGroup
-	running.Go(func() { f.watchDeletions(ctx, n, r.catalog) })
-	running.Go(func() {
-		if err := r.run(ctx); ctx.Err() == nil && !r.departure.isRemoved() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() { f.watchDeletions(ctx, n, a.catalog) })
+	run(func(err error) {
+		if !a.departure.isRemoved() {
 			f.t.Errorf("%s has stopped by itself: %v", n, err)
 		}
 	})
-	n.Replica, n.seenFailed, n.seenMachines = r, map[netip.Addr]bool{}, map[*simMachine]bool{}
+	n.Replica, n.host = a.Replica, a.host
+	n.seenFailed, n.seenMachines = map[netip.Addr]bool{}, map[*simMachine]bool{}
 	n.stop = func() {
 		n.host.Kill()
 		n.disk.repair()
 		cancel()
-		running.Wait()
-		_ = r.close()
+		_ = a.stop()
+		watching.Wait()
 		n.Replica = nil
 	}
 }
@@ -478,14 +445,6 @@ func (f *simFederation) close() {
 	if f.grid != nil {
 		for _, l := range f.grid.listeners {
 			_ = l.Close()
-		}
-	}
-	time.Sleep(time.Minute) // memberlist's probes and gRPC's dials end by their timeouts
-	if f.t.Failed() {
-		if file, err := os.CreateTemp("", "federator-emergency-*.log"); err == nil {
-			_, _ = f.logs.buffer.WriteTo(file)
-			_ = file.Close()
-			f.t.Log("the replicas' logs are in", file.Name())
 		}
 	}
 }

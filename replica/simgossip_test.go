@@ -3,14 +3,10 @@ package replica
 import (
 	"testing"
 	"time"
-
-	"github.com/federator/federator/test/support/suite"
 )
 
 // Heartbeats work without memberlist, so the invariants would not notice if its streams left the virtual network.
 func TestSimulatedReplicasJoinTheGossip(t *testing.T) {
-	suite.Long.Require(t)
-	t.Setenv("GOGC", "100")
 	simulate(t, []int{1, 1}, func(f *simFederation) {
 		f.wait(5 * time.Second)
 		for _, n := range f.running() {

@@ -57,7 +57,7 @@ func (f *simFederation) addGrid(n *simNode, services int) {
 	f.grid = g
 	for i := range gridZones * gridHosts {
 		if addr := g.address(i%gridZones, i/gridZones); !isStandby(addr) {
-			l := must.Get(f.network.Host(addr).Listen("tcp", addr.String()+":80"))
+			l := must.Get(f.t.network.Host(addr).Listen("tcp", addr.String()+":80"))
 			g.listeners = append(g.listeners, l)
 			serve(l)
 		}

@@ -45,7 +45,7 @@ type simMachine struct {
 // addMachine starts a machine in a replica's region, with a new token.
 func (f *simFederation) addMachine(n *simNode) {
 	m := &simMachine{addr: n.home.address(firstMachineHost + byte(len(f.machines)))}
-	host := f.network.Host(m.addr)
+	host := f.t.network.Host(m.addr)
 	var credential *machinetoken.Machine
 	var err error
 	m.receipt, err = f.command(n, "token create, and redeem it at "+m.addr.String(), func(ctx context.Context, s *operator.Server) error {
@@ -66,7 +66,7 @@ func (f *simFederation) addMachine(n *simNode) {
 	serve(must.Get(host.Listen("tcp", m.addr.String()+":80")))
 	m.client = lease.New(lease.Config{
 		Machine: credential, Learned: credential.Learn, Refresh: credential.Refresh, Dial: host.DialContext,
-		Log: slog.New(slog.NewTextHandler(&f.logs, nil)).With("machine", m.addr),
+		Log: slog.New(slog.NewTextHandler(&f.t.logs, nil)).With("machine", m.addr),
 	})
 	must.OK(f.t, m.client.Set([]lease.Registration{{
 		Service: cartService, Address: m.addr, Health: catalog.Healthy,

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -53,7 +54,7 @@ type sizingLayout struct{ regions, replicasPerRegion, services int }
 // TestPerformanceSizing records what a replica needs in federations with capacities, xDS clients, load reports and a drill.
 func TestPerformanceSizing(t *testing.T) {
 	result.Require(t)
-	t.Setenv("GOGC", "100") // keeps the replicas from tuning the collector for the heap of them all
+	defer debug.SetGCPercent(debug.SetGCPercent(defaultGCPercent)) // as in a real replica, unlike the setting of TestMain
 	const services = limits.TestedCapacities / limits.TestedRegions
 	full := []sizingLayout{{3, 3, services}, {3, 1, services}, {10, 1, services}, {limits.TestedRegions, 1, services}}
 	table := result.Table{Name: "sizing", Header: []string{"for each replica"}}
@@ -61,7 +62,7 @@ func TestPerformanceSizing(t *testing.T) {
 		name := fmt.Sprintf("%d regions of %d", layout.regions, layout.replicasPerRegion)
 		t.Run(name, func(t *testing.T) {
 			table.Header = append(table.Header, name)
-			synctest.Test(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testbed) {
 				for i, row := range measureSizing(t, layout) {
 					if i == len(table.Rows) {
 						table.Rows = append(table.Rows, []string{row.What})
@@ -85,12 +86,11 @@ type sizedFederation struct {
 	sent atomic.Int64
 }
 
-func measureSizing(t *testing.T, layout sizingLayout) []result.Row {
-	time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // replicas distrust a clock in the year 2000
+func measureSizing(t *testbed, layout sizingLayout) []result.Row {
 	memoryBefore := liveMemory()
-	f := &sizedFederation{simFederation: &simFederation{t: t, dir: memoryDir(t), began: time.Now()}}
-	f.network = virtualnet.New(ringDelay(layout.regions))
-	f.network.Observe(f.countPacket)
+	f := &sizedFederation{simFederation: &simFederation{t: t, dir: t.TempDir(), began: time.Now()}}
+	t.delay = ringDelay(layout.regions)
+	f.t.network.Observe(f.countPacket)
 	defer f.close()
 	f.create(slices.Repeat([]simLayout{{Replicas: layout.replicasPerRegion, Clusters: 1}}, layout.regions))
 	f.publishServices(layout.services)
@@ -107,9 +107,9 @@ func measureSizing(t *testing.T, layout sizingLayout) []result.Row {
 	drill := f.costOf(func() { leftAfter = f.runDrill() })
 	check, whatIf := f.runAnalyses()
 
-	f.logs.mu.Lock()
-	f.logs.buffer = bytes.Buffer{}
-	f.logs.mu.Unlock()
+	f.t.logs.mu.Lock()
+	f.t.logs.buffer = bytes.Buffer{}
+	f.t.logs.mu.Unlock()
 	const bytesPerSecond, millicores = result.Unit("KiB/s"), result.Unit("millicores")
 	return []result.Row{
 		{What: "CPU without clients", Unit: millicores, Value: rest.millicores},
@@ -210,7 +210,7 @@ func (f *sizedFederation) startClients() (stop func()) {
 				c.rate = busyRate
 			}
 			f.clients = append(f.clients, c)
-			host, replica := f.network.Host(region.address(byte(100+i))), region.nodes[i%len(region.nodes)]
+			host, replica := f.t.network.Host(region.address(byte(100+i))), region.nodes[i%len(region.nodes)]
 			start("the client in "+c.at.String(), func() error { return c.run(ctx, host, xdsAddress(replica)) })
 		}
 	}
@@ -319,7 +319,7 @@ func liveMemory() float64 {
 	return float64(stats.HeapAlloc + stats.StackInuse)
 }
 
-func sizeOfFiles(t *testing.T, dir string) (size float64) {
+func sizeOfFiles(t *testbed, dir string) (size float64) {
 	must.OK(t, filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
 			size += float64(info.Size())

@@ -69,6 +69,7 @@ func (r *sources) openPublisher() error {
 	}
 	if r.cfg.Services != "" {
 		r.services = file.New(r.cfg.Services, r.info.Replica.Cluster, r.log)
+		r.services.PollOnly = r.pollsFiles
 		// To save memory, the file source reuses equal endpoint sets of the Raft state.
 		r.services.ShareWith(func(name catalog.ServiceName) (set *catalog.EndpointSet) {
 			r.region.Read(func(s *state.State) { set = s.Set(catalog.SetKey{Cluster: c.Self.Cluster, Service: name}) })

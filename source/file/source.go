@@ -36,6 +36,9 @@ const (
 
 // Source is a watched services file. It implements [source.Source].
 type Source struct {
+	// PollOnly turns file notifications off, for tests in virtual time. Set it before Run.
+	PollOnly bool
+
 	path    string
 	cluster string
 	log     *slog.Logger
@@ -84,7 +87,7 @@ func (s *Source) Run(ctx context.Context, out func(source.Update)) error {
 // follow reads the file whenever it may have changed, until ctx ends.
 func (s *Source) follow(ctx context.Context, out func(source.Update)) {
 	var watch *watch
-	s.guard(func() { watch = newWatch(s.path, s.log) })
+	s.guard(func() { watch = newWatch(s.path, s.PollOnly, s.log) })
 	defer watch.close()
 	read, check := newAlarm(), newAlarm()
 	defer read.Stop()

@@ -10,6 +10,7 @@ import (
 // watch is the watched directory of a file. It may come, go and be replaced.
 type watch struct {
 	dir, name string
+	pollOnly  bool
 	watcher   *fsnotify.Watcher // nil where the system offers none
 	// came is true if the file was created under its name and not written to afterwards. That means
 	// it was renamed into place, and is complete.
@@ -19,8 +20,8 @@ type watch struct {
 	previous fsnotify.Event
 }
 
-func newWatch(path string, log *slog.Logger) *watch {
-	w := &watch{dir: filepath.Dir(path), name: filepath.Base(path)}
+func newWatch(path string, pollOnly bool, log *slog.Logger) *watch {
+	w := &watch{dir: filepath.Dir(path), name: filepath.Base(path), pollOnly: pollOnly}
 	if err := w.start(); err != nil {
 		log.Warn("file notifications are not available; checking the services file every 2 seconds", "error", err)
 	}
@@ -29,7 +30,7 @@ func newWatch(path string, log *slog.Logger) *watch {
 }
 
 func (w *watch) start() (err error) {
-	if w.watcher == nil {
+	if w.watcher == nil && !w.pollOnly {
 		w.watcher, err = fsnotify.NewWatcher()
 	}
 	return err
@@ -38,7 +39,7 @@ func (w *watch) start() (err error) {
 // renew watches the directory again if notifications were not available, or if the directory
 // was missing or has been replaced. Adding a directory that is already watched changes nothing.
 func (w *watch) renew() {
-	if w.start() == nil {
+	if w.start() == nil && w.watcher != nil {
 		_ = w.watcher.Add(w.dir) // it does not exist yet: polling goes on
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/federator/federator/federation/ca/keystore"
 	"github.com/federator/federator/federation/ca/rotation"
 	"github.com/federator/federator/identity"
-	"github.com/federator/federator/identity/jwtsvid"
 )
 
 // reconcileJWTKeys runs on a region's leader. It creates the JWT signing key that the rotation plan asks for, and drops the keys
@@ -31,7 +30,7 @@ func (r *Rotator) reconcileJWTKeys(ctx context.Context, plan *rotation.Plan) err
 		}
 	}
 	if history.Round != 0 && history.Pending() == nil && !hasUnpublishedKey { // a rotation has begun, and needs a key
-		key, err := jwtsvid.NewKey()
+		key, err := r.NewJWTKey()
 		if err != nil {
 			return err
 		}

@@ -38,6 +38,8 @@ type Rotator struct {
 	Authority *registry.Registry
 	Seal      *identity.SealKey
 	Founded   <-chan struct{} // closed when the region's first commands are written
+	// NewJWTKey creates a key that signs JWT SVIDs, as PKCS #8.
+	NewJWTKey func() ([]byte, error)
 	// Delivered returns the time by which all pods of the local cluster have the current bundle. It is nil without Kubernetes.
 	Delivered func() time.Time
 	// DescribeRevocations names the credentials that a plan's taints revoke.
