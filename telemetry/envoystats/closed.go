@@ -26,7 +26,13 @@ func (m *reading) countSilent(c *clusterTraffic) {
 		}
 	}
 	// A reset is among the remote ones too. Each of the others may have been a silent connection that its client ended.
-	closedByServer := min(c.destroyedLocally, all-min(all, c.destroyedRemotely))
+	//
+	// The number of local ones is no upper limit. Envoy reads its counters one after another while connections end, so a
+	// connection can be in the series of one message, and in the cluster's counter of the next or the previous one.
+	var closedByServer uint64
+	if c.destroyedLocally > 0 {
+		closedByServer = all - min(all, c.destroyedRemotely)
+	}
 	for _, silent := range c.silent {
 		s := &silent.series
 		opened, ok := m.row(s, signals.TCP, verdict{})

@@ -118,6 +118,8 @@ func TestASilentConnectionFailsOnlyIfTheServerEndedIt(t *testing.T) {
 		want          string
 	}{
 		{"the server closes all", "silent", 5, 0, fmt.Sprintf(failed, 4) + "\n" + fmt.Sprintf(opened, 1)},
+		{"another message has the counter of one", "silent", 3, 0, fmt.Sprintf(failed, 4) + "\n" + fmt.Sprintf(opened, 1)},
+		{"probes, and another message has the counter of one", "silent", 0, 3, fmt.Sprintf(opened, 5)},
 		{"probes, and a server that closes after its answer", "silent", 1, 4, fmt.Sprintf(opened, 5)},
 		{"an older bootstrap", "silent", 0, 0, fmt.Sprintf(opened, 5)},
 		{"resets with an older bootstrap", "reset", 0, 0, fmt.Sprintf(failed, 4) + "\n" + fmt.Sprintf(opened, 1)},

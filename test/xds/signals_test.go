@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,6 +23,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/xdsserver"
 	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
@@ -143,5 +146,45 @@ func TestEnvoyReportsEachRequestAndConnectionOnce(t *testing.T) {
 		if !strings.Contains(page, "envoy_cluster_upstream_rq_total") || hasSignals != strings.Contains(query, "golden") {
 			t.Errorf("%q: expected Envoy's own metrics, and the signals only on request, found %.300s", query, page)
 		}
+	}
+}
+
+func TestASilentCloseFailsAlsoAfterAFailedAttemptToConnect(t *testing.T) {
+	t.Parallel()
+	s := xdsserver.New(t)
+	forward := map[netip.AddrPort]string{}
+	for name, linger := range map[string]int{"closes": -1, "resets": 0} {
+		server, err := net.Listen("tcp", anyPort)
+		must.OK(t, err)
+		defer server.Close()
+		go serveConnections(server, func(conn *net.TCPConn) {
+			_, _ = conn.Read(make([]byte, 1)) // so Envoy knows that it is connected
+			_ = conn.SetLinger(linger)
+			_ = conn.Close()
+		})
+		s.Export(xdsserver.Set("shop/"+name, "west", freeAddress(t).String(), server.Addr().String()))
+		forward[freeAddress(t)] = name + ".shop"
+	}
+	s.Export(xdsserver.Set("shop/probe", "west", plainServer(t, "probe")))
+	proxy := envoy(t, s.Bootstrap("shop/frontend"), xdsenvoy.Proxy{Forward: forward}, delta)
+	through(t, proxy, "probe.shop").reaches(t, "probe")
+
+	for port := range forward {
+		for range 2 { // at least one of the two tries the dead endpoint first
+			conn, err := net.Dial("tcp", port.String())
+			must.OK(t, err)
+			must.Get(io.WriteString(conn, "?"))
+			awaitClose(t, conn)
+			_ = conn.Close()
+		}
+	}
+	for _, service := range []string{"shop/closes", "shop/resets"} {
+		want := "shop/frontend in west: federated " + service + " in west-1 plaintext [closed]: connections=2 failures=2"
+		await.Until(t, xdsserver.Patience, "the failures of "+service, func() error {
+			if lines := s.Received.Lines(service); !slices.Contains(lines, want) {
+				return fmt.Errorf("found %q", lines)
+			}
+			return nil
+		})
 	}
 }

@@ -128,6 +128,9 @@ const SilenceFormat = "<%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE
 // SilenceReasons select the connections of [ClosedField]: no byte came back, and neither the client nor Envoy has aborted them.
 var SilenceReasons = []Reason{{"<0 UR ", ResetReason}, {"<0 - Normal >", SilentReason}}
 
+// RetriedSilenceReasons are the [SilenceReasons] of a connection that needed several attempts. It keeps the flag UF of those that failed.
+var RetriedSilenceReasons = []Reason{{"<0 UF,UR ", ResetReason}, {"<0 UF Normal >", SilentReason}}
+
 // ReasonOf returns the word for a text in the [ReasonFormat].
 func ReasonOf(text string) string {
 	for _, r := range GatewayReasons {

@@ -134,6 +134,9 @@ func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document)
 	if !c.Signals {
 		delete(node.GetMetadata().GetFields(), ir.SignalsMetadataKey)
 	}
+	if c.released {
+		delete(node.GetMetadata().GetFields(), ir.RetriedSilenceMetadataKey)
+	}
 	return node
 }
 

@@ -46,6 +46,8 @@ type goldenCase struct {
 	name string
 	// objects are the other documents.
 	objects string
+	// released gives the client the bootstrap of the last release.
+	released bool
 }
 
 // storedObject is an object that "federator apply" does not write.

@@ -25,7 +25,7 @@ const releasedFile = "testdata/released.txt"
 // clients of a chain that reads HTTP. Any other chain fails the requests that are on their way. So the Envoys of the
 // last release must get from this build what they got from their own.
 func TestAnUpgradeOfTheReplicasClosesNoTCPConnection(t *testing.T) {
-	found := lastingPartsOfAllCases(t)
+	found := lastingPartsOfAllCases(t, true)
 	released, err := os.ReadFile(releasedFile)
 	must.OK(t, err)
 	for line := range strings.Lines(string(released)) {
@@ -34,13 +34,15 @@ func TestAnUpgradeOfTheReplicasClosesNoTCPConnection(t *testing.T) {
 		}
 	}
 	if *release && !t.Failed() {
-		must.OK(t, os.WriteFile(releasedFile, []byte(strings.Join(found, "\n")+"\n"), 0o644))
+		must.OK(t, os.WriteFile(releasedFile, []byte(strings.Join(lastingPartsOfAllCases(t, false), "\n")+"\n"), 0o644))
 	}
 }
 
-func lastingPartsOfAllCases(t *testing.T) (parts []string) {
+// lastingPartsOfAllCases returns the parts for the bootstraps of the last release, or for those of this build.
+func lastingPartsOfAllCases(t *testing.T, released bool) (parts []string) {
 	for _, c := range readCases(t) {
 		c.Signals = true
+		c.released = released
 		for _, kind := range slices.DeleteFunc(c.Clients, func(kind string) bool { return kind == proxyless }) {
 			for _, l := range c.play(t, kind).listeners {
 				for _, line := range lastingParts(t, l) {

@@ -17,14 +17,15 @@ import (
 // instance is an Envoy during one build. It is made of the builder's fields and the view.
 type instance struct {
 	ir.Workload
-	view         *ir.View
-	proxy        *Proxy
-	zone, region string
-	signals      bool
+	view           *ir.View
+	proxy          *Proxy
+	zone, region   string
+	signals        bool
+	retriedSilence bool
 }
 
 func (a *instance) observer() Observer {
-	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals}
+	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, RetriedSilence: a.retriedSilence}
 }
 
 func revisionOf(s *ir.Service) uint64 { return s.Revision }
@@ -150,10 +151,11 @@ func (b routesBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resourc
 
 // listenersBuilder builds all listeners.
 type listenersBuilder struct {
-	ports        translate.Frozen[Proxy]
-	zone, region string
-	server       ir.Workload
-	signals      bool
+	ports          translate.Frozen[Proxy]
+	zone, region   string
+	server         ir.Workload
+	signals        bool
+	retriedSilence bool
 }
 
 func (b listenersBuilder) Topics() []ir.Topic {
@@ -162,7 +164,15 @@ func (b listenersBuilder) Topics() []ir.Topic {
 }
 
 func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) (out []*translate.Resource) {
-	a := &instance{Workload: b.server, view: v, proxy: new(b.ports.Value()), zone: b.zone, region: b.region, signals: b.signals}
+	a := &instance{
+		Workload:       b.server,
+		view:           v,
+		proxy:          new(b.ports.Value()),
+		zone:           b.zone,
+		region:         b.region,
+		signals:        b.signals,
+		retriedSilence: b.retriedSilence,
+	}
 	if a.proxy.Listen.IsValid() {
 		out = append(out, a.httpListener())
 		out = append(out, a.observedListeners()...)

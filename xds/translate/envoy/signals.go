@@ -153,11 +153,15 @@ func (a Observer) CountConnections(proxy *tcpv3.TcpProxy, target string, passesT
 		return counterLog(both(gaveUp, duration), withReason(stat, "%UPSTREAM_TRANSPORT_FAILURE_REASON%", ir.ConnectionReasons, string(withoutText)))
 	}
 	silent := series(ir.FailedConnections, append(slices.Clone(fields), ir.ClosedField))
+	silence := ir.SilenceReasons
+	if a.RetriedSilence {
+		silence = slices.Concat(silence, ir.RetriedSilenceReasons)
+	}
 	endedSoon := both(LogType(logdatav3.AccessLogType_TcpConnectionEnd), lasted(accesslogv3.ComparisonFilter_LE, maxSilence))
 	proxy.AccessLog = append(proxy.AccessLog,
 		failed(lasted(accesslogv3.ComparisonFilter_LE, minTimeouts-time.Millisecond), signals.Closed),
 		failed(lasted(accesslogv3.ComparisonFilter_GE, minTimeouts), signals.ConnectTimeout),
-		counterLog(endedSoon, withReason(silent, ir.SilenceFormat, ir.SilenceReasons, "")),
+		counterLog(endedSoon, withReason(silent, ir.SilenceFormat, silence, "")),
 	)
 }
 

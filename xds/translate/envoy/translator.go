@@ -72,7 +72,14 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 		return translate.Shared(clusterBuilder{name: name, service: service, secrets: t.proxy.Secrets, signals: c.Signals})
 	case k == translate.LDS && name == ir.Wildcard:
 		server.Identity = c.Identity // which its access logs name
-		return translate.Shared(listenersBuilder{ports: t.ports, zone: c.Zone, region: c.Place.Region, server: server, signals: c.Signals})
+		return translate.Shared(listenersBuilder{
+			ports:          t.ports,
+			zone:           c.Zone,
+			region:         c.Place.Region,
+			server:         server,
+			signals:        c.Signals,
+			retriedSilence: c.RetriedSilence,
+		})
 	case k == translate.RDS && name == HTTPName:
 		return translate.Shared(routesBuilder{ports: t.ports, caller: calling})
 	case k == translate.RDS && IsObserved(name):

@@ -1247,6 +1247,30 @@ listeners:
                                           typed_config:
                                             '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
                                             update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
                                 on_no_match:
                                   action:
                                     name: word
@@ -1696,6 +1720,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word
@@ -2155,6 +2203,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word
@@ -2622,6 +2694,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word
@@ -3940,6 +4036,30 @@ listeners:
                                           typed_config:
                                             '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
                                             update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
                                 on_no_match:
                                   action:
                                     name: word
@@ -4389,6 +4509,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word
@@ -4848,6 +4992,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word
@@ -5315,6 +5483,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word
@@ -6099,6 +6291,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word
@@ -7384,6 +7600,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word

@@ -416,6 +416,30 @@ listeners:
                                           typed_config:
                                             '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
                                             update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
                                 on_no_match:
                                   action:
                                     name: word
@@ -855,6 +879,30 @@ listeners:
                                             name: text
                                             typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
                                           value_match: {contains: <0 - Normal >}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: silent}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: '<0 UF,UR '}
+                                      on_match:
+                                        action:
+                                          name: word
+                                          typed_config:
+                                            '@type': envoy.extensions.matching.actions.transform_stat.v3.TransformStat
+                                            update_tag: {new_tag_value: reset}
+                                    - predicate:
+                                        single_predicate:
+                                          input:
+                                            name: text
+                                            typed_config: {'@type': envoy.extensions.matching.common_inputs.stats.v3.StatTagValueInput}
+                                          value_match: {contains: <0 UF Normal >}
                                       on_match:
                                         action:
                                           name: word
