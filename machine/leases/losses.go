@@ -92,7 +92,12 @@ func (t *table) noteFailures(c *client, failures []lease.Failure, now time.Time)
 	}
 }
 
-// checkErrors returns why the checks of registered endpoints fail, as their machines say.
+// failingProbes is the error of an endpoint that the replica's own probes have withdrawn. If its lease is held, it stays for an hour or
+// more without becoming a [Loss], so only this text says what has happened.
+const failingProbes = "it accepts no connections, and its lease is not renewed: " +
+	"the machine has died, is cut off, or the process that registers it was killed"
+
+// checkErrors returns why registered endpoints fail, as their machines or the probes say.
 func (t *table) checkErrors() map[catalog.SetKey]string {
 	all := map[catalog.SetKey]string{}
 	for c := range t.clients {
@@ -100,6 +105,18 @@ func (t *table) checkErrors() map[catalog.SetKey]string {
 			if i := slices.IndexFunc(c.leases(), func(e *entry) bool { return e.Service == f.Service }); f.Registered && i >= 0 {
 				all[catalog.SetKey{Cluster: t.cluster, Service: f.Service}] = fmt.Sprintf("%s: %q", c.leases()[i].endpoint, f.Reason)
 			}
+		}
+	}
+	for name, s := range t.services {
+		var failing []netip.AddrPort
+		for _, e := range s.entries {
+			if e.isFailing() && !e.ended {
+				failing = append(failing, e.endpoint)
+			}
+		}
+		if len(failing) > 0 {
+			first := slices.MinFunc(failing, netip.AddrPort.Compare)
+			all[catalog.SetKey{Cluster: t.cluster, Service: name}] = fmt.Sprintf("%s: %q", first, failingProbes)
 		}
 	}
 	return all
@@ -114,7 +131,7 @@ func (k *Keeper) CheckErrorsOf(name catalog.ServiceName) map[string]string {
 		}
 		for _, e := range k.table.services[name].entries {
 			if e.isFailing() {
-				errors[e.endpoint.String()] = "its machine does not renew its lease, and it accepts no connections"
+				errors[e.endpoint.String()] = failingProbes
 			} else if e.client != nil {
 				for _, f := range e.client.update.Failures {
 					if f.Service == name && f.Registered {

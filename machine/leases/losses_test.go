@@ -84,6 +84,20 @@ func TestAProgramWaitsFromItsFirstFailureUntilItIsRegistered(t *testing.T) {
 	}
 }
 
+// A held lease of a service's last endpoint outlasts its machine by an hour or more, so no loss says what has happened.
+func TestCheckErrorsNameAMachineThatDiesWhileTheReplicaIsPaused(t *testing.T) {
+	r := newRegion(t)
+	r.fleet(1)[0].silent = true
+	r.dead[address(1)] = true
+	r.paused = time.Second
+	r.pass(time.Minute)
+	r.expect("1!")
+	found := r.table.checkErrors()[catalog.SetKey{Cluster: "c", Service: checkout}]
+	if !strings.HasPrefix(found, "10.0.0.1:80: ") || !strings.Contains(found, "machine has died") {
+		t.Errorf("found %q", found)
+	}
+}
+
 func TestTheLargestRecordOfLossesCanBeStored(t *testing.T) {
 	r := newRegion(t)
 	m := r.connect(1)

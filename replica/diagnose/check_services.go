@@ -107,11 +107,19 @@ func (v *View) checkServices() []feature.Problem {
 	return out
 }
 
+// checkErrorsOf prefers the other sources to [HealthChecks], which knows only the last error of a probe.
 func checkErrorsOf(snapshots []feature.Snapshot) map[catalog.SetKey]string {
 	all := map[catalog.SetKey]string{}
 	for _, snapshot := range snapshots {
-		if source, ok := snapshot.(feature.CheckErrorSource); ok {
-			maps.Copy(all, source.CheckErrors())
+		source, ok := snapshot.(feature.CheckErrorSource)
+		if !ok {
+			continue
+		}
+		_, ofProbes := source.(*HealthChecks)
+		for set, text := range source.CheckErrors() {
+			if !ofProbes || all[set] == "" {
+				all[set] = text
+			}
 		}
 	}
 	return all

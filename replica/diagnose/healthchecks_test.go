@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/source/probe"
 )
 
@@ -30,6 +31,26 @@ func TestHealthCheckErrorIsSharedWithAllReplicas(t *testing.T) {
 	region[0].examine() // drops expired errors
 	if old := checks.CheckErrors(); len(old) != 0 {
 		t.Errorf("expected the error to be forgotten after a minute, found %v", old)
+	}
+}
+
+type fixedCheckErrors struct {
+	feature.Snapshot
+	errors map[catalog.SetKey]string
+}
+
+func (f fixedCheckErrors) CheckErrors() map[catalog.SetKey]string { return f.errors }
+
+// The probes of a held lease fail like any health check, but only the leases know that its machine is silent.
+func TestCheckErrorsPreferAnotherSourceToTheProbes(t *testing.T) {
+	set := catalog.SetKey{Cluster: "us-west-0"}
+	probes := &HealthChecks{}
+	probes.NoteFailure(probe.Target{Key: probe.Key{Set: set}}, errors.New("no answer"), noon)
+	machines := fixedCheckErrors{errors: map[catalog.SetKey]string{set: "the machine has died"}}
+	for _, snapshots := range [][]feature.Snapshot{{probes, machines}, {machines, probes}} {
+		if found := checkErrorsOf(snapshots)[set]; found != machines.errors[set] {
+			t.Errorf("found %q", found)
+		}
 	}
 }
 
