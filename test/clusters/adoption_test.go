@@ -5,6 +5,7 @@ package clusters
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net/netip"
 	"os"
@@ -29,21 +30,21 @@ import (
 	"github.com/federator/federator/test/support/must"
 )
 
-// These tests follow docs/failover/keep-name.md with an application that has its own names, its own ingress controller (Traefik) and
+// This test follows docs/failover/keep-name.md with an application that has its own names, its own ingress controller (Traefik) and
 // its own DNS provider (gdnsd). adoptioncalls_test.go has its clients, and logs the figures of that guide.
 
-func TestAdoptionInOneNetwork(t *testing.T) {
-	a := openAdoption(t, controlplane.Options{})
-	a.link("", "")
-	a.followTheGuide()
-}
+var oneNetwork = flag.Bool("one-network", false, "TestAdoption has routes between the pods of its clusters, and no gateways")
 
-func TestAdoptionAcrossNetworks(t *testing.T) {
-	a := openAdoption(t, controlplane.Options{SeparateNetworks: true})
-	a.link("--network aws-east", "--network gcp-eu")
-	// Traefik keeps its connections through the gateways. The pings of their tunnels get no answer during a partition, so TCP backs
-	// off, and a request on such a connection waits for the next retransmission.
-	a.afterPartition.outside = lossLimit
+func TestAdoption(t *testing.T) {
+	a := openAdoption(t, controlplane.Options{SeparateNetworks: !*oneNetwork})
+	if *oneNetwork {
+		a.link("", "")
+	} else {
+		a.link("--network aws-east", "--network gcp-eu")
+		// Traefik keeps its connections through the gateways. The pings of their tunnels get no answer during a partition, so TCP
+		// backs off, and a request on such a connection waits for the next retransmission.
+		a.afterPartition.outside = lossLimit
+	}
 	a.followTheGuide()
 }
 

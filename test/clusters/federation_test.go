@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,8 +53,6 @@ type federation struct {
 	// dir is a directory of the tests' own. binary is federator, as operators have it, which
 	// may be somebody else's, and image the tar of its image, if the clusters are not.
 	dir, binary, image string
-	// lasting are the codes of the warnings that a test has caused for the rest of the run.
-	lasting []string
 }
 
 // open starts the clusters or connects to existing ones. The caller closes them. Nodes and DNS are always on, and pod
@@ -265,7 +262,7 @@ func (f *federation) equip(ctx context.Context, c *cluster) error {
 	return c.startCaller(ctx)
 }
 
-// quiet waits until check, asked in every cluster, finds nothing but hints and the lasting warnings.
+// quiet waits until check, asked in every cluster, finds nothing but hints.
 func (f *federation) quiet(ctx context.Context) error {
 	return f.each(ctx, func(ctx context.Context, c *cluster) error {
 		return controlplane.Until(ctx, 90*time.Second, "check to find nothing", func(ctx context.Context) error {
@@ -274,8 +271,7 @@ func (f *federation) quiet(ctx context.Context) error {
 				return err
 			}
 			for _, p := range found.GetProblems() {
-				isExpected := p.GetSeverity() == "warning" && slices.Contains(f.lasting, p.GetCode())
-				if p.GetSeverity() != "info" && !isExpected {
+				if p.GetSeverity() != "info" {
 					err = errors.Join(err, fmt.Errorf("%s %s: %s: expected %s, found %s", p.GetSeverity(), p.GetCode(), p.GetSubject(), p.GetExpected(), p.GetFound()))
 				}
 			}

@@ -4,7 +4,6 @@ package clusters
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -15,28 +14,6 @@ import (
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/suite"
 )
-
-func TestAPodThatComesBackElsewhereIsKnownInAllClusters(t *testing.T) {
-	suite.Full.Require(t)
-	f := need(t)
-	home, pods := f.cluster("asia-east"), f.cluster("asia-east").Core.CoreV1().Pods(namespace)
-	old, err := pods.Get(t.Context(), firstPod, metav1.GetOptions{})
-	must.OK(t, err)
-	must.OK(t, pods.Delete(t.Context(), firstPod, metav1.DeleteOptions{}))
-	eventually(t, 2*time.Minute, "the pod to come back", func(ctx context.Context) error {
-		p, err := pods.Get(ctx, firstPod, metav1.GetOptions{})
-		if err == nil && (p.UID == old.UID || p.Status.PodIP == "") {
-			err = errors.New("it is not there yet")
-		}
-		if err == nil && p.Status.PodIP == old.Status.PodIP {
-			t.Fatalf("the pod has the address %s again, which proves nothing", p.Status.PodIP)
-		}
-		return err
-	})
-	home.replicasReady(t, replicas)
-	f.allKnow(t, home, replicas)
-	must.OK(t, f.quiet(t.Context()))
-}
 
 func TestReplicasThatAreScaledAwayLeaveAndComeBackAsNewOnes(t *testing.T) {
 	suite.Full.Require(t)

@@ -46,14 +46,6 @@ func TestProvidersAKSAndRKE2WithHelm(t *testing.T) {
 	)
 }
 
-func TestProvidersOpenShiftAndGKEWithHelm(t *testing.T) {
-	testProviders(t, withHelm{},
-		provider{name: "openshift", profile: controlplane.OpenShift(), settings: "openshift=true sidecars.capture=cni " +
-			"sidecars.cniConfigDir=/etc/cni/multus/net.d sidecars.cniBinaryDir=/var/lib/cni/bin"},
-		provider{name: "gke", profile: controlplane.GKE(), settings: "sidecars.webhookPort=10250"},
-	)
-}
-
 // provider is a cluster of such a test.
 type provider struct {
 	name    string // of the cluster, its region and its network

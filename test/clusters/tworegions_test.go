@@ -46,3 +46,8 @@ func TestEitherOfTwoRegionsIsReplaced(t *testing.T) {
 	s.succeeds("west was removed", "unlink --region west --from east --yes")
 	s.succeeds("is linked", joinWest)
 }
+
+// reopen takes over the clients of a cluster that was built again.
+func (c *cluster) reopen() {
+	c.config, c.Cluster, c.dynamic = c.real.Config, c.real.Clients, c.real.Dynamic
+}
