@@ -18,6 +18,7 @@ import (
 
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // Clients that are in no cluster, and those that are in us-west.
@@ -73,7 +74,7 @@ func TestImportsAndExportsOutliveTheirAPIServer(t *testing.T) {
 // reach while everything changes there, too.
 func (f *faults) down(t *testing.T) {
 	outage := 20 * time.Second
-	if slow() {
+	if suite.Full.Selected() {
 		outage = time.Minute
 	}
 	west, ctx := f.world.Cluster("us-west"), context.Background()

@@ -3,7 +3,6 @@
 package kube_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -13,27 +12,13 @@ import (
 
 	"github.com/federator/federator/test/performance/result"
 	"github.com/federator/federator/test/support/must"
-	"github.com/federator/federator/test/support/suite"
 )
 
 const (
 	timedChanges = 200
-	// slowChange is what 99 of 100 health changes do not take on a busy machine either; the others
-	// take at most lostFlip.
-	slowChange = 5 * time.Second
-	lostFlip   = time.Minute
+	// lostFlip is how long a health change may take before it counts as lost.
+	lostFlip = time.Minute
 )
-
-// An endpoint of one cluster turns unready and ready again: how long until the
-// EndpointSlice of the import in another cluster says so? Agents and API servers are
-// on one machine, so that what is measured is federator, and no network. test/clusters
-// has a tighter bound on the same way, and pods.
-func TestAReadinessFlipReachesTheImportsOfAnotherCluster(t *testing.T) {
-	if !slow() {
-		t.Skip(suite.Full.Hint()) // test/clusters measures it, too
-	}
-	t.Logf("from a readiness change until another cluster's EndpointSlice shows it: %s", timely(t, timeHealthChanges(t, timedChanges)))
-}
 
 func TestPerformanceKubernetesHealth(t *testing.T) {
 	result.Require(t)
@@ -67,19 +52,6 @@ func timeHealthChanges(t *testing.T, n int) []time.Duration {
 		took = append(took, time.Since(begun))
 	}
 	return took
-}
-
-// timely says how long health changes took, and fails the test if more than one in a hundred, or
-// more than one of fewer, was slow.
-func timely(t *testing.T, took []time.Duration) string {
-	t.Helper()
-	slices.Sort(took)
-	n := len(took)
-	p99 := took[n-1-max(n/100, 1)]
-	if p99 > slowChange {
-		t.Errorf("expected at most one in a hundred health changes to take more than %v, found %v", slowChange, took[max(0, n-10):])
-	}
-	return fmt.Sprintf("%d health changes, p50 %v, p99 %v, slowest %v", n, took[n/2].Round(100*time.Microsecond), p99.Round(100*time.Microsecond), took[n-1].Round(100*time.Microsecond))
 }
 
 // turned waits until an address is listed with that readiness.

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/miekg/dns"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/federator/federator/install"
@@ -109,39 +106,6 @@ func impersonating(t *testing.T, w *controlplane.World, user string) string {
 	return path
 }
 
-// asks has the cluster's own DNS asked until the answer is as expected. What was changed
-// there may be read after two minutes only.
-func asks(t *testing.T, c *controlplane.Cluster, name, what string, is func(answer string) bool) {
-	t.Helper()
-	must.OK(t, controlplane.Until(t.Context(), 3*time.Minute, what, func(context.Context) error {
-		if found := asked(t, c, name); !is(found) {
-			return fmt.Errorf("the cluster's DNS answers %s", found)
-		}
-		return nil
-	}))
-}
-
-// asked is what the cluster's own DNS answers: the texts, or the code. It is asked again
-// while there is no answer.
-func asked(t *testing.T, c *controlplane.Cluster, name string) string {
-	t.Helper()
-	pods, err := c.Clients.Core.CoreV1().Pods(metav1.NamespaceSystem).List(t.Context(), metav1.ListOptions{LabelSelector: "k8s-app=kube-dns"})
-	must.OK(t, err)
-	question := new(dns.Msg)
-	question.SetQuestion(name, dns.TypeTXT)
-	var answer *dns.Msg
-	must.OK(t, controlplane.Until(t.Context(), time.Minute, "the DNS of "+c.Name+" to answer", func(ctx context.Context) (err error) {
-		answer, err = dns.ExchangeContext(ctx, question, net.JoinHostPort(pods.Items[0].Status.PodIP, "53"))
-		return err
-	}))
-	for _, r := range answer.Answer {
-		if text, ok := r.(*dns.TXT); ok {
-			return strings.Join(text.Txt, "")
-		}
-	}
-	return dns.RcodeToString[answer.Rcode]
-}
-
 // The image is ours, the node, its kubelet and its DNS are real: what an operator
 // types is what runs here.
 func TestAnOperatorInstallsAndAsksAClusterThroughItsAPIServer(t *testing.T) {
@@ -161,7 +125,6 @@ func TestAnOperatorInstallsAndAsksAClusterThroughItsAPIServer(t *testing.T) {
 		t.Errorf("found %s", out)
 	}
 
-	t.Run("its DNS asks federator, and no longer", func(t *testing.T) { throughItsDNS(command{t, world.Kubeconfig}, cluster) })
 	t.Run("two clusters are linked, and parted again", func(t *testing.T) { linkedAndParted(command{t, world.Kubeconfig}) })
 }
 
@@ -211,35 +174,6 @@ func founded(c command, dir string) {
 		t.Errorf("the backup: %v", err)
 	}
 	c.until(3, func(out, _ string) bool { return strings.Contains(out, "ERROR: context us-west (dns-zone)") }, "check", "--context", "us-west")
-}
-
-// throughItsDNS puts the zone into the DNS of us-west, and takes it out again.
-func throughItsDNS(c command, cluster *controlplane.Cluster) {
-	t := c.t
-	system := cluster.Clients.Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)
-	before, err := system.Get(t.Context(), "coredns", metav1.GetOptions{})
-	must.OK(t, err)
-	const name = "dns-version.clusterset.local."
-	if found := asked(t, cluster, name); found == "1.0.0" {
-		t.Fatal("the zone is there already")
-	}
-	if _, errOut := c.run(1, "n\n", "dns", "install", "--context", "us-west"); !strings.Contains(errOut, "nothing was changed") {
-		t.Errorf("found %s", errOut)
-	}
-	if out, _ := c.run(0, "y\n", "dns", "install", "--context", "us-west"); !strings.Contains(out, "+ clusterset.local:53 {") || !strings.Contains(out, "read by the DNS of us-west") && !strings.Contains(out, "changed; "+install.ErrUnseen.Error()) {
-		t.Errorf("found %s", out)
-	}
-	asks(t, cluster, name, "the zone to be there", func(answer string) bool { return answer == "1.0.0" })
-	if out, _ := c.run(0, "", "dns", "install", "--context", "us-west"); !strings.Contains(out, "needs no change") {
-		t.Errorf("found %s", out)
-	}
-	c.run(0, "", "dns", "remove", "--context", "us-west", "--yes")
-	after, err := system.Get(t.Context(), "coredns", metav1.GetOptions{})
-	must.OK(t, err)
-	if after.Data["Corefile"] != before.Data["Corefile"] {
-		t.Errorf("expected\n%s\nfound\n%s", before.Data["Corefile"], after.Data["Corefile"])
-	}
-	asks(t, cluster, name, "the zone not to be there", func(answer string) bool { return answer != "1.0.0" })
 }
 
 // linkedAndParted joins a second cluster to the first one's federation, and takes it

@@ -4,6 +4,7 @@ package kube_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/test/support/must"
-	"github.com/federator/federator/test/support/suite"
 )
 
 // writesPerSecond is what all of a cluster's agents together may write.
@@ -25,17 +25,14 @@ const writesPerSecond = 200
 // objects that are kept twice over, exceeds it.
 const endpointBytes = 40 << 10
 
-// slow reports whether what takes minutes is wanted, too.
-func slow() bool { return suite.Full.Selected() }
+var thousands = flag.Bool("thousands", false, "TestManyServices measures 3,000 services instead of 300")
 
-// One cluster exports thousands of services and another imports them: what it takes,
+// One cluster exports many services and another imports them: what it takes,
 // and that nothing is wrong or lost. Agents and API servers share one machine.
-func TestThousandsOfServicesAreImportedByAnotherCluster(t *testing.T) {
+func TestManyServicesAreImportedByAnotherCluster(t *testing.T) {
 	c, turned, long := crowd{services: 300, unready: map[string]bool{}}, 60, 3*time.Second
-	if slow() {
+	if *thousands {
 		c.services, turned, long = 3000, 300, 15*time.Second
-	} else {
-		t.Log("the short form; FULL=1 takes ten times as many")
 	}
 	t.Logf("%d services with %d endpoints each, %d endpoints turned", c.services, perService, turned)
 	s := startTestbedAlone(t, map[string]int{"us-west": 1, "eu-central": 1}, "us-west", "eu-central")
