@@ -152,24 +152,6 @@ func cgroupsBelow(path string) []string {
 	return dirs
 }
 
-// OnNodeNamed are the ids, as this machine has them, of the processes of a program on the
-// cluster's node, those of pods included.
-func (c *Cluster) OnNodeNamed(program string) (pids []int) {
-	for _, dir := range cgroupsBelow(c.nodes[0].group) {
-		text, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
-		if err != nil {
-			continue // it is gone
-		}
-		for _, word := range strings.Fields(string(text)) {
-			name, err := os.ReadFile("/proc/" + word + "/comm")
-			if pid, numberErr := strconv.Atoi(word); errors.Join(err, numberErr) == nil && strings.TrimSpace(string(name)) == program {
-				pids = append(pids, pid)
-			}
-		}
-	}
-	return pids
-}
-
 // killAll kills the processes that a file lists.
 func killAll(path string) {
 	text, err := os.ReadFile(path)

@@ -88,10 +88,6 @@ func (c *Cluster) Pods() netip.Prefix { return c.plan.pods }
 // clusters of a world overlap.
 func (c *Cluster) Services() netip.Prefix { return c.plan.services }
 
-// Services6 is where the cluster's services have their IPv6 addresses. Nodes and
-// pods have none.
-func (c *Cluster) Services6() netip.Prefix { return c.plan.services6 }
-
 // DNS is the service address that pods ask for names: the tenth, as usual.
 func (c *Cluster) DNS() netip.Addr { return nth(c.plan.services, 10) }
 

@@ -66,7 +66,7 @@
 //
 // # Faults
 //
-// [Cluster.StopAPIServer], [Cluster.FreezeEtcd], [Cluster.KillKubelet],
+// [Cluster.StopAPIServer], [Cluster.FreezeEtcd],
 // [Cluster.KillContainer], [Cluster.Filter], [World.Cut], [Cluster.SnapshotEtcd], [Cluster.RestoreEtcd],
 // [Cluster.Rebuild], [Cluster.SetBalancers], [Cluster.MoveBalancer],
 // and what undoes them.

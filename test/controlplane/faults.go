@@ -16,8 +16,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/federator/federator/test/controlplane/node/order"
 )
 
 // StopAPIServer kills the API server, without any warning.
@@ -87,19 +85,6 @@ func stopped(pid int) error {
 
 // ThawEtcd lets it go on.
 func (c *Cluster) ThawEtcd() error { return c.etcd.signal(syscall.SIGCONT) }
-
-// KillKubelet kills the kubelet; its containers go on. The API server notices
-// after 20 to 30 seconds.
-func (c *Cluster) KillKubelet() error { return c.nodes[0].order(order.Order{Kill: kubelet}) }
-
-// StartKubelet starts it again, and waits until the node is ready.
-func (c *Cluster) StartKubelet(ctx context.Context) error {
-	n := c.nodes[0]
-	if err := n.run(kubelet, n.kubeletArgs()); err != nil {
-		return err
-	}
-	return n.ready(ctx)
-}
 
 // KillContainer kills the first container of a pod, without any warning and without the API server. The kubelet starts it again.
 func (c *Cluster) KillContainer(ctx context.Context, pod *corev1.Pod) error {

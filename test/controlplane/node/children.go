@@ -9,7 +9,6 @@ import (
 	"os/signal"
 	"sync"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -22,11 +21,10 @@ import (
 type children struct {
 	mu      sync.Mutex     // held while one is started, so that it is known before it ends
 	running map[string]int // process ids
-	changed chan struct{}  // closed and made anew whenever one ends
 }
 
 func newChildren() *children {
-	c := &children{running: map[string]int{}, changed: make(chan struct{})}
+	c := &children{running: map[string]int{}}
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, unix.SIGCHLD)
 	go func() {
@@ -54,8 +52,6 @@ func (c *children) reap() {
 				delete(c.running, name)
 			}
 		}
-		close(c.changed)
-		c.changed = make(chan struct{})
 	}
 }
 
@@ -86,30 +82,6 @@ func (c *children) start(s order.Start) error {
 	}
 	c.running[s.Name] = pid
 	return nil
-}
-
-// goneWithin is how long a program that was killed has to be gone: on a machine that stands
-// still even the kernel takes its time.
-const goneWithin = time.Minute
-
-func (c *children) kill(name string) error {
-	timeout := time.After(goneWithin)
-	for {
-		c.mu.Lock()
-		pid, changed := c.running[name], c.changed
-		c.mu.Unlock()
-		if pid == 0 {
-			return nil
-		}
-		if err := unix.Kill(pid, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
-			return fmt.Errorf("kill %s: %w", name, err)
-		}
-		select {
-		case <-changed:
-		case <-timeout:
-			return fmt.Errorf("%s is not gone %s after it was killed", name, goneWithin)
-		}
-	}
 }
 
 func (c *children) alive(name string) error {

@@ -80,8 +80,6 @@ func carryOut(o order.Order, children *children) error {
 		return makeMachine(*o.Machine)
 	case o.Start != nil:
 		return children.start(*o.Start)
-	case o.Kill != "":
-		return children.kill(o.Kill)
 	case o.Alive != "":
 		return children.alive(o.Alive)
 	}

@@ -6,7 +6,6 @@ package order
 type Order struct {
 	Machine *Machine `json:"machine,omitempty"`
 	Start   *Start   `json:"start,omitempty"`
-	Kill    string   `json:"kill,omitempty"`  // a program, at once; answered when it is gone
 	Alive   string   `json:"alive,omitempty"` // an error unless it runs
 }
 
