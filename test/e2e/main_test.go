@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/parallel"
 	"github.com/federator/federator/test/support/suite"
@@ -13,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) {
 	parallel.Limit(2*runtime.GOMAXPROCS(0) + 1)
-	fleet.Main(m)
+	world.Main(m)
 }
 
 // newFleet returns a fleet of the binary under test, whose test runs beside the

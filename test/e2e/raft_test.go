@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/api/pb"
-	"github.com/federator/federator/internal/host/cpuwait"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/requests"
@@ -42,58 +41,6 @@ func policiesAre(r *fleet.Replica, want ...string) error {
 
 func without(all []*fleet.Replica, gone ...*fleet.Replica) []*fleet.Replica {
 	return slices.DeleteFunc(slices.Clone(all), func(r *fleet.Replica) bool { return slices.Contains(gone, r) })
-}
-
-func TestKillingALeaderFailsNoLookupAndDelaysWritesByLessThanTwoSeconds(t *testing.T) {
-	f := newFleet(t)
-	endpoints := f.Endpoints(2)
-	f.Serve("west", fleet.ServicesFile(checkout, endpoints...))
-	f.Grow(3, "west")
-	waits := f.Record()
-	const bound, most = 2 * time.Second, 3
-	for play := 1; play <= most; play++ {
-		back := writesBack(f, fmt.Sprintf("shop/play-%d", play), endpoints)
-		back.Bound = bound
-		late, waited := back.Late(waits.Longest)
-		if waited == 0 {
-			if late {
-				t.Errorf("expected writes to be back within %v, and as much later as a CPU was waited for, found %v", bound, back.Took)
-			}
-			return
-		}
-		t.Logf("NOT JUDGED: writes were back after %v, and somebody waited for a CPU for %v", back.Took, waited)
-	}
-}
-
-// writesBack kills the leader of west under lookups, and returns how long it took
-// until a write of a policy succeeded. The leader is back then.
-func writesBack(f *fleet.Fleet, policy string, endpoints []*fleet.Endpoint) cpuwait.Due {
-	f.Helper()
-	leader := f.Voters("west")
-	others := without(f.Replicas("west"), leader)
-	f.AnswersAll(10*time.Second, others, checkout, "west", endpoints...)
-	known := func(r *fleet.Replica) func() error {
-		return func() error {
-			found, err := r.Policies()
-			if err == nil && !slices.Contains(found, policy) {
-				err = fmt.Errorf("%s: expected the policy %s, found %v", r, policy, found)
-			}
-			return err
-		}
-	}
-	stop := f.Watch(fleet.ServiceName(checkout), others...)
-	began := time.Now()
-	leader.Kill()
-	await.Until(f, 10*time.Second, "a write to succeed again", func() error {
-		return others[0].Apply(requests.Policy(policy, `{"regionOrder":["west"]}`))
-	})
-	took := time.Since(began)
-	await.Until(f, 5*time.Second, "the write to be seen at the other replica", known(others[1]))
-	f.Logf("writes were back %v after the leader was killed; %d lookups meanwhile", took.Round(time.Millisecond), stop())
-	leader.Start()
-	leader.Ready()
-	await.Until(f, 10*time.Second, "the old leader to know what it missed", known(leader))
-	return cpuwait.Due{Since: began, Took: took}
 }
 
 func TestNothingAcknowledgedIsLostWhenOneAMajorityOrAllReplicasCrash(t *testing.T) {

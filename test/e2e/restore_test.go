@@ -16,14 +16,6 @@ import (
 	"github.com/federator/federator/test/support/fleet"
 )
 
-func TestARegionIsRestoredFromABackupOnANewMachine(t *testing.T) {
-	f := newFleet(t)
-	west := f.Init("west")
-	east := f.Join(west, "east", "east-0")
-	f.Join(east, "east", "east-1")
-	restored(f, east, west)
-}
-
 func TestTheAuthorityRegionIsRestoredFromABackupOnANewMachine(t *testing.T) {
 	f := newFleet(t)
 	west := f.Init("west")

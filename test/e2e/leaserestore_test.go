@@ -1,6 +1,6 @@
 //go:build e2e
 
-package leases
+package e2e
 
 import (
 	"errors"

@@ -1,6 +1,6 @@
 //go:build e2e
 
-package leases
+package e2e
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/pb"
-	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/machines"
 	"github.com/federator/federator/test/support/suite"

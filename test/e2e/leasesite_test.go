@@ -1,6 +1,6 @@
 //go:build e2e
 
-package leases
+package e2e
 
 import (
 	"context"
@@ -19,17 +19,9 @@ import (
 	"github.com/federator/federator/test/internal/world"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/machines"
-	"github.com/federator/federator/test/support/parallel"
 )
 
-const checkout = "shop/checkout"
-
-func TestMain(m *testing.M) {
-	parallel.Limit(5) // the tests mostly wait
-	world.Main(m)
-}
-
-// site is the region west with machines, and the region east, which only has clients.
+// site is the region west with simulated machines, and the region east, which only has clients.
 type site struct {
 	*world.World
 	west  []*fleet.Replica
@@ -46,6 +38,9 @@ type server struct {
 
 // newSite starts west with so many replicas. prepare runs before the first starts, and may be nil.
 func newSite(t *testing.T, replicas int, prepare func(*fleet.Fleet)) *site {
+	if testing.Short() {
+		t.Skip("starts many processes; run without -short")
+	}
 	t.Parallel()
 	w := &site{World: world.OnLoopback(t)}
 	if prepare != nil {
@@ -158,8 +153,4 @@ func (w *site) steady(want ...string) (stop func()) {
 	})
 	w.Cleanup(stop)
 	return stop
-}
-
-func without(all []*fleet.Replica, r *fleet.Replica) []*fleet.Replica {
-	return slices.DeleteFunc(slices.Clone(all), func(other *fleet.Replica) bool { return other == r })
 }
