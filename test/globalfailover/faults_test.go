@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/bits"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -39,13 +40,20 @@ const (
 // faults is one row of the table. Each field is empty, or the way in which that part of the region us-west fails.
 type faults struct{ gateway, replicas, backends, certificate, address string }
 
-// table returns every combination of failing parts. Each part fails in each of its ways equally often, in random rows.
+// table returns the rows in which an odd number of the five parts fails. They contain every combination of any four parts, in half
+// of the time that all rows would take. Each part fails in each of its ways about equally often, in random rows.
 func table(random *rand.Rand) []faults {
-	all := make([]faults, 1<<5)
+	var failing []uint // a bit for each part
+	for parts := range uint(1 << 5) {
+		if bits.OnesCount(parts)%2 == 1 {
+			failing = append(failing, parts)
+		}
+	}
+	all := make([]faults, len(failing))
 	fail := func(bit int, part func(*faults) *string, ways ...string) {
 		turn := 0
 		for _, row := range random.Perm(len(all)) {
-			if row>>bit&1 == 1 {
+			if failing[row]>>bit&1 == 1 {
 				*part(&all[row]) = ways[turn%len(ways)]
 				turn++
 			}
@@ -71,7 +79,7 @@ func (f faults) String() string {
 }
 
 // After any combination of faults in one region, public DNS leads only to working gateways, and to every one of those.
-func TestEveryCombinationOfFaults(t *testing.T) {
+func TestCombinationsOfFaults(t *testing.T) {
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("FEDERATOR_SEED"), "1"), 10, 64)
 	if err != nil {
 		t.Fatal(err)

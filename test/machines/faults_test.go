@@ -49,7 +49,8 @@ func TestAMachineThatDiesLeavesDNSWithinFiveSeconds(t *testing.T) {
 }
 
 func TestAnOutageOfAllReplicasWithdrawsNoEndpoint(t *testing.T) {
-	const outage = 2 * time.Minute
+	// The outage is longer than a lease. TestNoEndpointIsWithdrawnWhileTheReplicasFail in test/e2e has one of two minutes.
+	const outage = 10 * time.Second
 	suite.Full.Require(t)
 	w := newSite(world.OnLoopback(t), world.Region{Name: "west", Replicas: 3})
 	group, replicas := w.groupToken(loopback, 10), w.Replicas("")

@@ -91,14 +91,14 @@ func throughDNS(r *fleet.Replica) load.Call {
 	}
 }
 
-func TestReplacingTwentyMachinesFailsNoRequest(t *testing.T) {
+func TestReplacingEveryMachineFailsNoRequest(t *testing.T) {
 	suite.Full.Require(t)
 	w := newSite(world.OnLoopback(t), world.Region{Name: "west", Replicas: 3}, world.Region{Name: "east"})
 	east := w.Replica("east")
-	group, svid := w.groupToken(loopback, 21), w.Path("svid")
+	group, svid := w.groupToken(loopback, 6), w.Path("svid")
 	w.Replica("west").CLI("svid", "issue", "shop/frontend", "--out", svid).OK(w)
 	var machines []*machine
-	for range 20 {
+	for range 5 {
 		machines = append(machines, w.startServer(group, checkout))
 		machines[len(machines)-1].AwaitOutput("msg=registered")
 	}

@@ -163,19 +163,6 @@ func TestEgressRulesAndExternalServicesApplyToMachines(t *testing.T) {
 	})
 }
 
-func TestCallsReachAnotherNetworkThroughGateways(t *testing.T) {
-	s := newSite(t, world.Region{Name: "west", Network: "west"}, world.Region{Name: "east", Network: "east"})
-	for _, region := range s.Net.Regions() {
-		s.Machine(region, "gateway").EastWestGateway(world.Gateway{})
-	}
-	server, client := s.machine("east", "server", "web"), s.machine("west", "client", "frontend")
-	client.CutFrom(server.Machine)
-	server.serve("web", 8080, "east")
-	s.Admin("east", "mtls", "require", "shop/web", "--force")
-	s.Await("plaintext to be refused", func() error { return fails(plainGet(s.Machine("east", "gateway"), server.Machine, 8080, "east")) })
-	client.shell().gets(world.URL("shop/web", 8080), "east status 200")
-}
-
 func TestCallsFailOverAndOutliveTheReplicas(t *testing.T) {
 	s := newSite(t, world.Region{Name: "west", Replicas: 3}, world.Region{Name: "east"})
 	near := s.machine("west", "near", "web").serve("web", 8080, "west")

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/federator/federator/test/internal/cgroup"
 	"github.com/federator/federator/test/internal/network/wan"
@@ -29,18 +30,14 @@ func TestTransparency(t *testing.T) {
 	)
 }
 
-// The conditions take turns, so that one does not starve the sidecars of another.
-func TestTransparencyUnderSlowConditions(t *testing.T) {
+// A late handshake depends on the capture rules, which differ on machines. test/sidecars has the other slow conditions.
+func TestTransparencyOnALongLink(t *testing.T) {
 	suite.Full.Require(t)
-	for _, condition := range transparency.SlowConditions() {
-		t.Run(condition.Name, func(t *testing.T) {
-			runPaths(t, condition,
-				transparency.Sidecars{Protocol: "tcp"},
-				transparency.Sidecars{Protocol: "tcp", Gateways: true},
-				transparency.Sidecars{Protocol: "http", Strict: true},
-			)
-		})
-	}
+	runPaths(t, transparency.Condition{Name: "a round trip of 400 ms", Link: wan.RTT(400 * time.Millisecond)},
+		transparency.Sidecars{Protocol: "tcp"},
+		transparency.Sidecars{Protocol: "tcp", Gateways: true},
+		transparency.Sidecars{Protocol: "http", Strict: true},
+	)
 }
 
 func runPaths(t *testing.T, condition transparency.Condition, kinds ...transparency.Sidecars) {

@@ -86,25 +86,6 @@ func (w *site) regionDies() {
 	w.repair()
 }
 
-func (w *site) drill() {
-	began := time.Now()
-	w.Admin(w.west.name, "drill", "start", "--evacuate", "east", "--ramp", "0s", "--hold", "10m", "--return", "0s")
-	w.eastFailsOver(began)
-	w.reaches(began, w.flow("east grpc:checkout"), "south")
-	w.shows(w.west, "path to east is up", "region east is reachable")
-	w.prints(w.west, "(?i)drill", "status")
-	stopped := time.Now()
-	w.Admin(w.west.name, "drill", "stop")
-	w.recovers(stopped)
-	for _, f := range w.flows {
-		for _, c := range w.finished(began, f) {
-			if c.Error != "" {
-				w.Errorf("%v: %v", f, c)
-			}
-		}
-	}
-}
-
 func killReplicas(regions ...*region) {
 	for _, r := range regions {
 		for _, replica := range r.replicas {

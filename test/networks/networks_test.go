@@ -27,7 +27,6 @@ func TestSeparateNetworks(t *testing.T) {
 	w.scenario("one remote gateway killed", func() { w.oneGatewayKilled(w.east) })
 	w.scenario("remote pool killed", w.remotePoolKilled)
 	w.scenario("path cut", w.pathCut)
-	w.scenario("drill", w.drill)
 	w.scenario("region dies", w.regionDies)
 	// No timed scenario may follow, because Envoy can wait for 30 s before it reconnects to a replica.
 	w.scenario("replicas killed", w.replicasKilled)

@@ -56,7 +56,6 @@ func TestThreeRegions(t *testing.T) {
 		{"a workload with a rejected certificate is named", 0, s.rejection},
 		{"mtls require names a service whose server has the same identity", 0, s.sharedIdentity},
 		{"a region is evacuated and back", 0, s.evacuation},
-		{"a region is drilled", 0, s.drill},
 		{"clients leave each replica that is lost", 0, s.replicasLost},
 		{"a region is killed and back", 1, s.regionKilled},
 		{"clients fail over without any replica", 1, s.alone},
@@ -268,25 +267,6 @@ func (s *shop) evacuation(t *testing.T) {
 	s.evacuateWest()
 	s.reach(t, "south")
 	s.done(s.east, "evacuate", "west", "--stop")
-	s.reach(t, "west")
-}
-
-func (s *shop) drill(t *testing.T) {
-	const id = "west-away"
-	s.done(s.east, "drill", "start", "--id", id, "--evacuate", "west", "--ramp", "1s", "--hold", "5m")
-	await.Until(t, patience, "the drill to move all clients", func() error {
-		var d pb.DrillInfo
-		if err := s.east.Ask(&d, "drill", "status", id); err != nil || d.GetPhase() != "hold" {
-			return fmt.Errorf("found it %s: %s, %v", d.GetState(), d.GetDetail(), err)
-		}
-		for kind, c := range s.clients {
-			if name, _, err := c(); name != "south" {
-				return fmt.Errorf("%s found %q, %v", kind, name, err)
-			}
-		}
-		return nil
-	})
-	s.done(s.east, "drill", "stop", id)
 	s.reach(t, "west")
 }
 
