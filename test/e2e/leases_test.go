@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/test/support/fleet"
 	"github.com/federator/federator/test/support/machines"
 	"github.com/federator/federator/test/support/suite"

@@ -140,3 +140,19 @@ func (s *testbed) used() map[string]usage {
 	}
 	return out
 }
+
+// slowChange is what 99 of 100 health changes do not take on a busy machine either.
+const slowChange = 5 * time.Second
+
+// timely says how long health changes took, and fails the test if more than one in a hundred, or
+// more than one of fewer, was slow.
+func timely(t *testing.T, took []time.Duration) string {
+	t.Helper()
+	slices.Sort(took)
+	n := len(took)
+	p99 := took[n-1-max(n/100, 1)]
+	if p99 > slowChange {
+		t.Errorf("expected at most one in a hundred health changes to take more than %v, found %v", slowChange, took[max(0, n-10):])
+	}
+	return fmt.Sprintf("%d health changes, p50 %v, p99 %v, slowest %v", n, took[n/2].Round(100*time.Microsecond), p99.Round(100*time.Microsecond), took[n-1].Round(100*time.Microsecond))
+}

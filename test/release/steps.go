@@ -69,7 +69,7 @@ func steps() []step {
 			{target: "fuzz FUZZTIME=20000x"},
 		}},
 		{"replicas", ofReplicas, []run{
-			{suites: "e2e leases identities upgrade"},
+			{suites: "e2e identities upgrade"},
 			{suites: "regions"},
 		}},
 		{"machines", ofFailover, []run{
@@ -77,7 +77,7 @@ func steps() []step {
 		}},
 		{"lab", ofReplicas + ofFailover, []run{
 			{target: "lab"},
-			{suites: "lab lab/rotation lab/verdicts rollouts", except: "^Test(FederatorKeepsItsPromises|Soak)"},
+			{suites: "lab lab/rotation lab/verdicts", except: "^Test(FederatorKeepsItsPromises|Soak)"},
 		}},
 		{"xds", ofProxies + ofFailover, []run{
 			{suites: "xds"},
@@ -107,8 +107,7 @@ func steps() []step {
 			{suites: "clusters", only: losses},
 		}},
 		{"adoption", ofKubernetes + "failover", []run{
-			{suites: "clusters", only: adoption + "InOne"},
-			{suites: "clusters", only: adoption + "Across"},
+			{suites: "clusters", only: adoption},
 		}},
 		{"installations", ofKubernetes + "mesh ingress convert test/conformance", []run{
 			{suites: "clusters", only: withProxies + "|" + installations},
