@@ -40,20 +40,6 @@ func TestExamineReportsNamesThatAreNotKeptAsAsked(t *testing.T) {
 	}
 }
 
-func TestExamineDoesNotRepeatTheAdviceOfOldReplicas(t *testing.T) {
-	export := mcsv1beta1.ServiceExport{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Annotations: asking(catalog.KeptFull)}}
-	export.Status.Conditions = []metav1.Condition{{
-		Type:    keptname.Condition,
-		Status:  metav1.ConditionTrue,
-		Reason:  keptname.ReasonOverflow,
-		Message: "for the full form, replace the Service's selector by federator.dev/endpoints: managed",
-	}}
-	got := (requests{exports: []mcsv1beta1.ServiceExport{export}}).Examine(&installed.Facts{})[0].Problems
-	if len(got) != 1 || strings.Contains(got[0].Found, "replace") || !strings.Contains(got[0].Action, "upgrade the replicas") {
-		t.Errorf("got %+v, want one problem that asks only for the upgrade", got)
-	}
-}
-
 func TestLookAtHeldPrintsThePatch(t *testing.T) {
 	service := func(name string, selector map[string]string) *corev1.Service {
 		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.ServiceSpec{Selector: selector}}

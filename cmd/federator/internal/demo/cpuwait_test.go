@@ -215,7 +215,7 @@ func TestRefusedDrillIsRetriedUnderAnotherName(t *testing.T) {
 		passed         = `case "$2" in report) echo '{"verdict":"passed","outcome":"succeeded","begun":"2026-01-01T00:00:00Z"}';; esac`
 		refused        = `case "$2" in report) echo '{"verdict":"open","outcome":"refused","detail":"no word from us-west"}';; esac`
 		unsafe         = `case "$2" in start) echo 'federator: the plan of this drill is unsafe: us-west: silent' >&2; exit 1;; esac`
-		noPlan         = `case "$2" in plan) echo 'UNSAFE'; exit 3;; esac`
+		notPassed      = `case "$2" in plan) exit 3;; esac`
 		broken         = `case "$2" in start) echo 'federator: no such thing' >&2; exit 1;; esac`
 		untilRecovered = "\n[ -e healed ] || { %s\nexit; }\n%s"
 	)
@@ -226,8 +226,8 @@ func TestRefusedDrillIsRetriedUnderAnotherName(t *testing.T) {
 	}{
 		{name: "granted", script: passed, id: "story-1", recoveries: 0},
 		{name: "refused once", script: fmt.Sprintf(untilRecovered, refused, passed), id: "story-2", recoveries: 1},
-		{name: "unsafe once", script: fmt.Sprintf(untilRecovered, unsafe+"\n"+passed, passed), id: "story-2", recoveries: 1},
-		{name: "unsafe by its plan once", script: fmt.Sprintf(untilRecovered, noPlan+"\n"+passed, passed), id: "story-2", recoveries: 1},
+		{name: "unsafe once", script: fmt.Sprintf(untilRecovered, notPassed+"\n"+unsafe+"\n"+passed, passed), id: "story-2", recoveries: 1},
+		{name: "unproven by its plan", script: notPassed + "\n" + passed, id: "story-1", recoveries: 0},
 		{
 			name:       "always refused",
 			script:     refused,

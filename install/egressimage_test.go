@@ -1,4 +1,4 @@
-package components
+package install
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/federator/federator/install/components"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/mesh/inject"
 )
@@ -22,7 +23,7 @@ func TestEgressKeepsOnlyAChosenImage(t *testing.T) {
 		replicas.Spec.Template.Spec.Containers = []corev1.Container{{Env: []corev1.EnvVar{{Name: gateway.EnabledVariable, Value: "true"}}}}
 		envoys := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: gateway.Account}}
 		envoys.Spec.Template.Spec.Containers = []corev1.Container{{Name: "envoy", Image: installed}}
-		got, err := Egress(t.Context(), fake.NewSimpleClientset(replicas, envoys), "ns")
+		got, err := components.Egress(t.Context(), fake.NewSimpleClientset(replicas, envoys), "ns")
 		if err != nil || !got.Enabled || got.EnvoyImage != want {
 			t.Errorf("%s: got %+v and the error %v, want the image %q", installed, got, err, want)
 		}
