@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/kindspb"
@@ -44,7 +45,8 @@ func dialOnce(t *testbed, source *identity.Source, to *agent, firstCall func(*gr
 		return t.dial(ctx, address)
 	}
 	config := identity.TLS{Source: source, Verifier: to.verifier, Now: time.Now}.Client(port.GRPC, identity.AllowReplica(to.info.TrustDomain))
-	conn := must.Get(grpc.NewClient("passthrough:///"+to.info.Replica.PeerAddress,
+	protocol := grpc.WithUserAgent(fmt.Sprint("federator-protocol/", raftprotocol.Newest)) // a replica that states none is too old
+	conn := must.Get(grpc.NewClient("passthrough:///"+to.info.Replica.PeerAddress, protocol,
 		grpc.WithTransportCredentials(credentials.NewTLS(config)), grpc.WithContextDialer(dial)))
 	t.Cleanup(func() { _ = conn.Close() })
 	await.Until(t, 2*waitTimeout, "the first call", func() error { return firstCall(conn) })
