@@ -67,7 +67,6 @@ func TestCheckSharesLocalProblemsAcrossReplicas(t *testing.T) {
 		b, c := a.admit(t, "us-west", "b", files[1]), a.admit(t, "us-west", "c", noServices)
 		await.True(t, longTimeout, "three voters", func() bool { return hasThreeVoters(t, a) })
 		for _, replica := range []*agent{a, b, c} {
-			// On a busy machine b may be the replica that publishes; then the file of a is the one that differs.
 			replica.awaitProblem(t, "services-file-differs", "shop/cart")
 			replica.awaitProblem(t, "services-file-differs", "replica c", "has none")
 			replica.awaitStaleWarning(t, "") // no warning

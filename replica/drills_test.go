@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // threeRegions is a federation of three regions that each serve shop/checkout. The endpoint in eu-central has a health check, which
@@ -283,6 +284,7 @@ func TestDrillOutlivesItsCoordinatorAndARestart(t *testing.T) {
 
 // The Raft leader of the coordinating region changes during a drill. The drill must still run for its full hold, and succeed.
 func TestDrillSurvivesLeaderChange(t *testing.T) {
+	suite.Full.Require(t)
 	t.Parallel()
 	inVirtualTime(t, func(t *testbed) {
 		west := startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))

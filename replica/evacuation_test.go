@@ -53,7 +53,7 @@ func checkoutPolicy(extraFields string) string {
 		"spec: {service: checkout, regionOrder: [us-west, asia-east]" + extraFields + "}}"
 }
 
-// Each region has one endpoint of shop/checkout, in zone a. The subtests move the traffic of eu-central's clients to us-west,
+// Each region has one endpoint of shop/checkout, in zone a. The steps move the traffic of eu-central's clients to us-west,
 // which the policy ranks first, and back.
 func TestEvacuationAndFailbackInThreeRegions(t *testing.T) {
 	t.Parallel()

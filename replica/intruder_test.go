@@ -154,7 +154,7 @@ func expectRefusal(t *testbed, err error, text string) {
 	}
 }
 
-// An intruder controls the region south. Each subtest's name states what the intruder can or cannot do. The subtests share one
+// An intruder controls the region south. Each step's name states what the intruder can or cannot do. The steps share one
 // federation, and run in order. At first, all regions trust each other.
 func TestIntruder(t *testing.T) {
 	t.Parallel()
@@ -248,7 +248,7 @@ func TestIntruder(t *testing.T) {
 				t.Error("west trusts south")
 			}
 		})
-		// The last two subtests show what even an untrusted region can still do.
+		// The last two steps show what even an untrusted region can still do.
 		t.step("steers-traffic", func(t *testbed) {
 			south.putObject(t, policyKey("checkout"), `{"regionOrder":["south"]}`, west)
 			if order := west.catalog.Conditions().Policies["shop/checkout"].RegionOrder; len(order) != 1 {

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/requests"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // laggingFollower returns a follower of the first region, and a function that runs a command while that follower's disk needs longer
@@ -134,6 +135,7 @@ func TestBackupOfALaggingReplicaHasEveryAcknowledgedWrite(t *testing.T) {
 }
 
 func TestRegionDeleteThroughALaggingReplicaShowsTheRemoval(t *testing.T) {
+	suite.Full.Require(t)
 	simulate(t, []int{3, 1}, func(f *simFederation) {
 		f.loseRegion(f.regions[1])
 		follower, lagging := f.laggingFollower()

@@ -85,7 +85,9 @@ func TestRemovedReplicaIsNoLongerDialed(t *testing.T) {
 		if err := b.stop(); err != nil {
 			t.Fatal(err)
 		}
-		await.True(t, waitTimeout+2*membership.DepartedGrace, "the connection is closed", func() bool { return conn.GetState() == connectivity.Shutdown })
+		await.True(t, waitTimeout+2*membership.DepartedGrace, "the connection is closed", func() bool {
+			return conn.GetState() == connectivity.Shutdown
+		})
 	})
 }
 

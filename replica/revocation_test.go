@@ -22,6 +22,7 @@ import (
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/requests"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // These tests prove "How fast access ends" in docs/reference/security.md. Every client uses one connection,
@@ -244,6 +245,7 @@ func TestRevocationThatIsInterruptedIsInTheAuditTrail(t *testing.T) {
 // An operator of east admits a voter to west. When the CA of east is declared stolen (tainted), that voter must be removed, and the
 // CA of west, which it has held, must be revoked too.
 func TestTaintedVoterIsRemovedAndTaintsItsOwnRegion(t *testing.T) {
+	suite.Full.Require(t)
 	t.Parallel()
 	inVirtualTime(t, func(t *testbed) {
 		west, _ := initAt(t, time.Now())

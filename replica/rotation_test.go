@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // initAt creates a trust domain at the given time. It returns the running replica a of the authority region west, and the
@@ -164,6 +165,7 @@ func (a *agent) awaitAuditEntry(t *testbed, text string) {
 // A root rotation waits for stopped replicas, and check names them. If the operator skips them, they must catch up when they
 // return, even two roots later. A token that pins the first root must still work.
 func TestRotationNamesLaggingReplicasWhichCatchUp(t *testing.T) {
+	suite.Full.Require(t)
 	t.Parallel()
 	inVirtualTime(t, func(t *testbed) {
 		west, _ := initAt(t, time.Now())
@@ -369,6 +371,7 @@ func TestTakeoverDemotesFormerAuthority(t *testing.T) {
 // The CAs and the gossip key are rotated after a region's backup. The restored region has only outdated keys, and must still
 // reconnect to the other region.
 func TestRestoreFromBackupOlderThanCA(t *testing.T) {
+	suite.Full.Require(t)
 	t.Parallel()
 	// lost is the index, in all, of the region that is restored.
 	for lost, name := range []string{"the authority region", "another region"} {
@@ -402,6 +405,7 @@ func TestRestoreFromBackupOlderThanCA(t *testing.T) {
 
 // The backup lacks the current root's key, so the restored authority region must take over with the spare root.
 func TestTakeoverAfterRestoreFromBeforeRootRotation(t *testing.T) {
+	suite.Full.Require(t)
 	t.Parallel()
 	inVirtualTime(t, func(t *testbed) {
 		west, recovery := initAt(t, time.Now())

@@ -205,7 +205,8 @@ type agent struct {
 	stop func() error
 }
 
-// open builds a replica, whose machine has the given address in virtual time. It serves no HTTP. The caller must call run.
+// open builds a replica, whose machine has the given address in virtual time. It serves no HTTP. The caller must call run,
+// whose argument is called if the replica ends by itself.
 func (t *testbed) open(addr netip.Addr, cfg Config, changes ...func(*launch)) (a *agent, run func(ended func(error))) {
 	t.Helper()
 	a = &agent{}
