@@ -47,6 +47,8 @@ func TestLeadersUseTheCheckedClock(t *testing.T) {
 			if holds := west.catalog.Service(webService).Holds; !slices.ContainsFunc(holds, recovered) {
 				f.t.Errorf("20 s after the recovery, the holds are %+v", holds)
 			}
+			// The hold must end before the clocks go back. Otherwise its end would be two hours of simulation away.
+			f.wait(time.Minute)
 		},
 		"a maintenance lasts as long as requested": func(f *simFederation) {
 			n := f.node(1, 1)
