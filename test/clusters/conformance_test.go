@@ -21,7 +21,7 @@ import (
 )
 
 // echoImage is the name under which the conformance suite's manifests expect Istio's test application.
-const echoImage = "registry.k8s.io/gateway-api/echo-advanced:v1.5.1"
+const echoImage = "registry.k8s.io/gateway-api/conformance/echo-advanced:v0.1.0"
 
 func meshConformance(t *testing.T, f *federation, c *cluster) {
 	requireWorld(t)

@@ -50,9 +50,9 @@ func (f *federation) runGatewaySuite(t *testing.T, c *cluster, flags ...string) 
 	module, programs := root+"/test/conformance", filepath.Join(cache, "federator", "conformance-gateway")
 	goIn(t, module, "test", "-trimpath", "-c", "-o", programs+"/suite", "./gateway")
 	goIn(t, module, "build", "-trimpath", "-o", programs+"/", "tool")
-	const echo = "registry.k8s.io/gateway-api/echo-basic:"
+	const echo = "registry.k8s.io/gateway-api/conformance/echo-basic:"
 	for _, image := range []controlplane.Image{
-		{Names: []string{echo + "v1.5.1", echo + "v1.6.0-dev.2", echo + "v1.6.0-dev.3"}, Program: programs + "/echo-basic", User: "65532:65532"},
+		{Names: []string{echo + "v0.1.0", echo + "v0.2.0"}, Program: programs + "/echo-basic", User: "65532:65532"},
 		{Names: []string{"registry.k8s.io/coredns/coredns:v1.12.2"}, Program: f.world.Program("coredns")},
 	} {
 		tar := filepath.Join(t.TempDir(), "image.tar")

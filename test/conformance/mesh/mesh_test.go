@@ -13,7 +13,7 @@ import (
 )
 
 // meshTests is the number of mesh tests in this release of the suite. Its two profiles count only 15 of them.
-const meshTests = 22
+const meshTests = 23
 
 func TestMeshConformance(t *testing.T) {
 	if os.Getenv("KUBECONFIG") == "" {
