@@ -24,8 +24,8 @@ const (
 	// in it.
 	maxStreamBytes = 8 << 20
 	maxNodes       = 16 << 10
-	// versionBytes is the number of protocol versions that memberlist writes per node. It
-	// reads that many without checking the length.
+	// versionBytes is the number of protocol versions that memberlist writes per node. A
+	// node with another number is malformed.
 	versionBytes = 6
 	// checksumBytes is the length of memberlist's checksum header: a type byte and a CRC-32.
 	checksumBytes = 5
@@ -38,9 +38,9 @@ func unsafeMessagef(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errUnsafeMessage, fmt.Sprintf(format, args...))
 }
 
-// validatingConn wraps a stream that carries one message to memberlist, which does not validate its
-// input. A short version list makes it panic, a small header can make it allocate a large
-// buffer, and it decompresses without a limit. The first Read therefore reads and validates
+// validatingConn wraps a stream that carries one message to memberlist, whose own limits are far
+// above what a replica sends. A small header can make it allocate a large buffer, and a
+// small compressed message can expand to a large one. The first Read therefore reads and validates
 // the whole message before memberlist sees any of it.
 type validatingConn struct {
 	net.Conn

@@ -5,12 +5,9 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"io"
 	"log"
 	"net"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -150,22 +147,11 @@ func TestCheckPacketRejectsCompressionAndNesting(t *testing.T) {
 	}
 }
 
-// shortVersions makes memberlist index out of range.
+// shortVersions is a message with a node whose list of protocol versions is too short.
 func shortVersions() []byte { return pushPull("", packedNode("\x01")) }
 
-var unguarded = flag.Bool("unguarded", false, "be the child process in which memberlist panics; the test sets it")
-
-// memberlist panics on a node whose list of protocol versions is too short. The test first proves that in a child process,
-// without validation. It then sends the same message to a normal replica, which must refuse it and keep running.
-func TestGuardPreventsMemberlistPanicOnShortVersions(t *testing.T) {
-	if *unguarded {
-		sendUnguarded(t)
-		return
-	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-unguarded")
-	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "index out of range") {
-		t.Errorf("expected memberlist to panic without the guard, found %v: if it no longer does, the guard may go\n%s", err, out)
-	}
+// A replica must refuse malformed streams, and keep running.
+func TestGuardRefusesMalformedStreams(t *testing.T) {
 	w := newWorld(t, "us eu", replicasEach(1))
 	w.until("two replicas to know each other", w.converged)
 	attacked := w.get("us", 0)
@@ -182,17 +168,6 @@ func TestGuardPreventsMemberlistPanicOnShortVersions(t *testing.T) {
 	if got, err := readMessage(bytes.NewReader(answer)); err != nil || !bytes.Equal(got, answer) || answer[0] != memberlistPushPull {
 		t.Errorf("what memberlist writes does not pass: %v, %q", err, answer)
 	}
-}
-
-// sendUnguarded passes a stream to memberlist without validation.
-func sendUnguarded(t *testing.T) {
-	w := newWorld(t, "us", replicasEach(1))
-	n := w.get("us", 0)
-	w.until("memberlist to run", func() bool { return n.list.Load() != nil })
-	testEnd, memberlistEnd := net.Pipe()
-	n.transport.streams <- memberlistEnd
-	_, _ = testEnd.Write(shortVersions())
-	_, _ = io.ReadAll(testEnd) // returns when memberlist has processed the message, unless it panics
 }
 
 // exchange sends a message to a replica as a peer does, and returns the answer.
