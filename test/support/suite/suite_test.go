@@ -1,33 +1,22 @@
 package suite
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
-func TestAListNamesKnownSuites(t *testing.T) {
-	for _, test := range []struct {
-		list    string
-		want    []Name
-		invalid bool
-	}{
-		{list: ""},
-		{list: "full", want: []Name{Full}},
-		{list: "long,simulations", want: []Name{Long, Simulations}},
-		{list: " full, long ", want: []Name{Full, Long}},
-		{list: "long,longer", invalid: true},
-		{list: "1", invalid: true},
-	} {
-		names, err := parse(test.list)
-		if !slices.Equal(names, test.want) || (err != nil) != test.invalid {
-			t.Errorf("%q: expected %v, found %v, %v", test.list, test.want, names, err)
+func TestSelectedFollowsTheVariable(t *testing.T) {
+	for value, want := range map[string]bool{"": false, "full": true} {
+		t.Setenv(Variable, value)
+		if got := Full.Selected(); got != want {
+			t.Errorf("%s=%s: got %t, want %t", Variable, value, got, want)
 		}
 	}
 }
 
-func TestOnlyAWholeNameSelectsASuite(t *testing.T) {
-	t.Setenv(Variable, "full")
-	if !Full.Selected() || Name("ful").Selected() || Long.Selected() {
-		t.Errorf("expected only full, found full %t, ful %t and long %t", Full.Selected(), Name("ful").Selected(), Long.Selected())
-	}
+func TestSelectedRefusesAMisspeltSuite(t *testing.T) {
+	t.Setenv(Variable, "ful")
+	defer func() {
+		if recover() == nil {
+			t.Error("expected a panic")
+		}
+	}()
+	Full.Selected()
 }
