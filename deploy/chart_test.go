@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/mesh/inject"
 	"github.com/federator/federator/replica"
 	"github.com/federator/federator/test/support/installed"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
@@ -102,6 +103,7 @@ func removeHelmMetadata(t *testing.T, o object) {
 }
 
 func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
+	suite.Full.Require(t)
 	t.Parallel()
 	crds := map[string]object{}
 	definitions, err := Definitions()
@@ -261,6 +263,7 @@ func TestChartAppliesItsOwnValues(t *testing.T) {
 }
 
 func TestChartRefusesInvalidValues(t *testing.T) {
+	suite.Full.Require(t)
 	t.Parallel()
 	for values, want := range map[string]string{
 		`{}`:                           "region is missing",

@@ -102,7 +102,7 @@ func subtests(t *testing.T, path, function string) (names []string) {
 					names = append(names, under+"/"+text(n.Elts[0]))
 				}
 			case *ast.CallExpr:
-				if called(n) != "Run" || len(n.Args) != 2 || text(n.Args[0]) == "" {
+				if (called(n) != "Run" && called(n) != "step") || len(n.Args) != 2 || text(n.Args[0]) == "" {
 					return true
 				}
 				before, below := len(names), under+"/"+text(n.Args[0])

@@ -22,7 +22,7 @@ import (
 )
 
 // A machine redeems a token that allows it to register shop/cart, and then registers over the lease protocol of a real
-// replica. test/leases has the cases in which leases expire.
+// replica. test/e2e has the cases in which leases expire.
 func TestReplicaServesMachines(t *testing.T) {
 	t.Parallel()
 	inRealTime(t, func(t *testbed) {

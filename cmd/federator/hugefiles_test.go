@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/federator/federator/test/support/suite"
 )
 
 // allocated returns how many bytes the process allocates while it runs a function.
@@ -19,6 +21,7 @@ func allocated(run func()) uint64 {
 // A file of very many tiny items, or of nested aliases, can make a YAML parser allocate far more than the size of the file.
 // Every command that reads such a file must refuse it without doing so.
 func TestFileReadersRefuseHugeInputInLittleMemory(t *testing.T) {
+	suite.Full.Require(t)
 	// fill returns about size bytes: item, repeated between before and after.
 	fill := func(size int, before, item, after string) string {
 		return before + strings.Repeat(item, (size-len(before)-len(after))/len(item)) + after

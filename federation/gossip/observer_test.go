@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/federation/gossip/verdict"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // simNetwork connects observers in simulated time. Every packet is encoded and decoded.
@@ -178,6 +179,7 @@ func TestObserverToleratesPacketLoss(t *testing.T) {
 // Two of eu's three replicas fail at once under 25% packet loss. At first most heartbeats still go to the failed replicas, but
 // eu must never be reported unreachable.
 func TestObserverToleratesLossOfMostReplicas(t *testing.T) {
+	suite.Full.Require(t)
 	for seed := range uint64(150) {
 		sim := newSimNetwork(seed, []string{"asia", "eu", "us"}, replicasEach(3))
 		sim.loss = 0.25

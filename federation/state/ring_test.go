@@ -6,11 +6,14 @@ package state
 import (
 	"fmt"
 	"testing"
+
+	"github.com/federator/federator/test/support/suite"
 )
 
 // The ring holds recent deltas for readers that reconnect. Each delta here has a whole set of about 10,000 endpoints, so forty
 // exceed its limit in bytes, and the oldest must be dropped.
 func TestRingKeepsFewChangesOfALargeService(t *testing.T) {
+	suite.Full.Require(t)
 	f := newProtocol1Fixture(t)
 	ids := make([]string, 10_000)
 	for i := range ids {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // plug holds all connections of one replica, so that a test can disconnect it.
@@ -108,6 +109,7 @@ func (r *testRegion) startWithStandbys() {
 
 // c is disconnected while b is promoted. The leader must not promote c before c has received that change.
 func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
+	suite.Full.Require(t)
 	var promotable atomic.Bool
 	var checksOfC atomic.Int64 // how often the leader has examined c
 	// linkOfC connects and disconnects replica c. The leader calls the function to ask whether it may promote a replica.
@@ -137,6 +139,7 @@ func TestPromotionWaitsForPreviousConfiguration(t *testing.T) {
 
 // b misses the promotion of c, and then the leader a stops. b must vote for c although it knows c only as a non-voter.
 func TestElectionAfterMissedPromotion(t *testing.T) {
+	suite.Full.Require(t)
 	var promotable atomic.Bool
 	// b controls that replica's connection. The leader promotes no replica until promotable is set.
 	r, b := plugged(t, "b", func(catalog.Replica) bool { return promotable.Load() })
@@ -165,6 +168,7 @@ func TestElectionAfterMissedPromotion(t *testing.T) {
 // Replica c returns with an empty disk, and is disconnected just before it is promoted again. The region must still elect a leader
 // when replica a restarts.
 func TestElectionAfterLostLogAndMissedPromotion(t *testing.T) {
+	suite.Full.Require(t)
 	var diskLost, disconnected atomic.Bool
 	r, c := plugged(t, "c", nil) // c controls that replica's connection
 	withNewDisk := replica("c", "west-c")

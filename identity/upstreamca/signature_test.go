@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/pemfile"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 func openssl(dir, args string) error {
@@ -27,6 +28,7 @@ func openssl(dir, args string) error {
 }
 
 func TestAnUnsupportedSignatureIsNotCalledAMissingParent(t *testing.T) {
+	suite.Full.Require(t)
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("needs OpenSSL")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // batchProtocol is the first Raft protocol that writes several objects as one change.
@@ -101,6 +102,7 @@ func TestApplyOfOneObjectAllowsDowngrade(t *testing.T) {
 
 // A change that is too large for one Raft entry is refused, except that static services are then written in parts.
 func TestChangeAboveSizeLimit(t *testing.T) {
+	suite.Full.Require(t)
 	const anyProtocol = 0
 	a := newAgent(t, append(builtin.Kinds(), greetingKind(anyProtocol))) // Greeting is a kind that exists only in tests
 	var greetings, services strings.Builder
