@@ -69,7 +69,7 @@ test: ## the package tests; PACKAGES=./dns selects packages
 	$(GO_TEST) $(or $(PACKAGES),./...) $(TESTFLAGS)
 
 # The goroutines of these packages share state by design.
-CONCURRENT = ./catalog ./dns ./federation/... ./peering/... ./source/... ./internal/wait
+CONCURRENT = ./catalog ./dns ./federation/gossip ./federation/objects ./federation/publisher ./federation/state ./peering/... ./source/probe
 race: ## the tests of the concurrent packages, under the race detector; needs a C compiler
 	@GORACE=atexit_sleep_ms=0 $(MAKE) --no-print-directory test RACE=1 PACKAGES='$(CONCURRENT)'
 

@@ -28,6 +28,7 @@ import (
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // socketClient reads an agent's live views and applies objects over its Unix socket, as the web page and the command line do.
@@ -116,6 +117,7 @@ spec:
 // status, check and the views of the web page must all show the same health. The test reads them on replica b, which must also
 // show what clients have reported to replica a.
 func TestHealthAgreesAcrossViews(t *testing.T) {
+	suite.Full.Require(t)
 	t.Parallel()
 	inVirtualTime(t, func(t *testbed) {
 		services := writeServices(t, "127.0.0.11")

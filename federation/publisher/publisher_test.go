@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/probe"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // fakeLedger records the folds, which write gossiped health changes to Raft, and discards all other writes.
@@ -99,6 +100,7 @@ func newOwner(c *catalog.Catalog, ledger Ledger, gossip Broadcaster, feeds []*Fe
 // A fold writes the gossiped health changes up to a version to Raft, and the catalog then forgets them. A change that is emitted
 // during a fold must be in that fold or have a higher version, or it would be lost.
 func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
+	suite.Full.Require(t)
 	ledger := &fakeLedger{}
 	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 4000}, ledger)
 	lost := 0

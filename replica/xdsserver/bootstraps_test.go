@@ -2,6 +2,7 @@ package xdsserver
 
 import (
 	"encoding/json"
+	"maps"
 	"net/netip"
 	"strings"
 	"testing"
@@ -55,9 +56,10 @@ func TestBootstrapsHaveTheNodesOfTheLastRelease(t *testing.T) {
 		gatewayEntries: b.Gateway(eastwestxds.Gateway{Name: "g", Address: ip}, "/s", admin),
 		egressEntries:  b.Egress(egressxds.Node{Address: ip, Secrets: "/s"}, admin),
 	} {
-		var want, got any
+		var want, got map[string]any
 		must.OK(t, json.Unmarshal([]byte("{"+entries+"}"), &want))
 		must.OK(t, json.Unmarshal([]byte(ir.AsJSON(printed["node"].(bootstrap.Document)["metadata"])), &got))
+		maps.DeleteFunc(got, func(key string, _ any) bool { return want[key] == nil }) // 0.8.0 reads only the keys that it knows
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("(-0.8.0 +printed):\n%s", diff)
 		}

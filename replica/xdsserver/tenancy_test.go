@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/catalog/kubenames"
 	declared "github.com/federator/federator/kinds"
 	"github.com/federator/federator/replica/builtin"
+	"github.com/federator/federator/test/support/suite"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 )
@@ -101,6 +102,7 @@ func (r *replica) victimConfigurations() map[string]string {
 }
 
 func TestATenantChangesNothingForAnotherNamespace(t *testing.T) {
+	suite.Full.Require(t)
 	from := `{group: gateway.networking.k8s.io, kind: %s, namespace: ` + tenant + `}`
 	grant := settingDocument("ReferenceGrant", "n/g",
 		`{from: [`+fmt.Sprintf(from, "HTTPRoute")+`, `+fmt.Sprintf(from, "GRPCRoute")+`], to: [{group: "", kind: Service}]}`)

@@ -6,7 +6,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -23,6 +25,7 @@ func list(t *testing.T, fields string, patterns ...string) []listed {
 	t.Helper()
 	cmd := exec.Command("go", append([]string{"list", "-tags=", "-json=" + fields}, patterns...)...)
 	cmd.Dir = "../.."
+	cmd.Env = append(os.Environ(), "GOFLAGS=") // matching the patterns of tools/flags would take most of the time
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -39,14 +42,25 @@ func list(t *testing.T, fields string, patterns ...string) []listed {
 	return all
 }
 
+// own is the result of ownPackages, which all tests share.
+var own struct {
+	once     sync.Once
+	packages []listed
+}
+
 // ownPackages returns the packages of the module with their direct imports.
 func ownPackages(t *testing.T) []listed {
 	t.Helper()
-	all := list(t, "ImportPath,Dir,GoFiles,IgnoredGoFiles,Imports,TestImports,XTestImports", "./...")
-	for _, p := range all {
-		dependOnSources(t, p.Dir)
+	own.once.Do(func() {
+		own.packages = list(t, "ImportPath,Dir,GoFiles,IgnoredGoFiles,Imports,TestImports,XTestImports", "./...")
+		for _, p := range own.packages {
+			dependOnSources(t, p.Dir)
+		}
+	})
+	if len(own.packages) == 0 {
+		t.Fatal("go list has failed in an earlier test")
 	}
-	return all
+	return slices.Clone(own.packages)
 }
 
 // dependOnSources makes the go command run the test again when a source file in dir changes. It does that only

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/test/support/manual"
+	"github.com/federator/federator/test/support/suite"
 )
 
 const shipped = "../../deploy/monitoring/"
@@ -22,6 +23,7 @@ func read(t *testing.T, path string) string {
 }
 
 func TestTheRulesPassTheirTests(t *testing.T) {
+	suite.Full.Require(t)
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is missing; install the package prometheus")
 	}
