@@ -142,6 +142,7 @@ func compareNames(a, b NodeName) int {
 
 // With 20% packet loss, no live region is ever reported unreachable, and a real failure is still detected within three seconds.
 func TestObserverToleratesPacketLoss(t *testing.T) {
+	suite.Full.Require(t)
 	const seed = 42
 	sim := newSimNetwork(seed, []string{"asia", "eu", "us"}, replicasEach(3))
 	sim.loss = 0.2

@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/limits"
+	"github.com/federator/federator/test/support/suite"
 )
 
 // importEndpoints sets the number of endpoints of another region. Its sets share one slice.
@@ -25,6 +26,7 @@ func importEndpoints(t *testing.T, c *catalog.Catalog, n int) {
 
 // While the federation has more endpoints than it supports, a cluster may change its services, but may not add endpoints.
 func TestLimitsRefuseOnlyGrowth(t *testing.T) {
+	suite.Full.Require(t)
 	const up = catalog.Healthy
 	const refused, accepted = true, false
 	p, _, gossip := publisherOfSources(t, "kube")
