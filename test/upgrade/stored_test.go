@@ -3,6 +3,9 @@
 package upgrade
 
 import (
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/federator/federator/peering/token"
@@ -34,9 +37,9 @@ func (b builds) keepsObjectsAndMachines(t *testing.T) {
 	f.Serve("west", fleet.ServicesFile(checkout, listed))
 	f.Grow(1, "west", "east")
 	west := f.Replicas("west")[0]
-	for _, object := range ingressObjects {
-		succeedsWithin(f, west, "apply", "-f", f.Write("object.yaml", object))
-	}
+	// They are one change, because a policy that protects a route is refused before that route has its Gateway.
+	objects := strings.Join(slices.Sorted(maps.Values(ingressObjects)), "\n---\n")
+	succeedsWithin(f, west, "apply", "-f", f.Write("objects.yaml", objects))
 	var created token.Token
 	f.Until(patience, "a token", func() (err error) {
 		created, err = machines.NewToken(west, "shop")
