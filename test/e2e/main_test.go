@@ -34,8 +34,8 @@ func quickFleet(t *testing.T) *fleet.Fleet {
 	return fleet.New(t, fleet.Program(t))
 }
 
-// slowFleet is newFleet for the tests that wait for a minute or more, which CI
-// leaves to the release check.
+// slowFleet is newFleet for the tests that wait for a minute or more, which
+// require FULL=1.
 func slowFleet(t *testing.T) *fleet.Fleet {
 	t.Helper()
 	suite.Full.Require(t)

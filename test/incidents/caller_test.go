@@ -35,7 +35,7 @@ import (
 type callerFault struct {
 	// name is that of the row's service, and of its caller if it has one of its own.
 	name string
-	// sample is true for the rows that CI runs.
+	// sample is true for the rows that run without FULL=1.
 	sample bool
 	// build starts the service, and returns the broken call.
 	build func(*callerFixture) load.Call
@@ -70,7 +70,7 @@ func TestEveryFailureOfACallerIsCountedOnce(t *testing.T) {
 	newTestbed(t, world.Region{Name: "west"}).playCallerFaults(t, callerFaults)
 }
 
-// sampleOfCallerFaults returns the rows that CI plays beside the incidents.
+// sampleOfCallerFaults returns the rows that run beside the incidents without FULL=1.
 func sampleOfCallerFaults() []callerFault {
 	return slices.DeleteFunc(slices.Clone(callerFaults), func(row callerFault) bool { return !row.sample || suite.Full.Selected() })
 }

@@ -15,6 +15,6 @@
 // A second federation has only machines and plain clients. Its rows break each step of a client's path and of a server's, and
 // check or check --probe must name the cause. It has calm rows too.
 //
-// In the calm situations of the second table, nothing may be reported. CI runs the rows that are marked as a sample.
+// In the calm situations of the second table, nothing may be reported. Without FULL=1, only the rows of the sample run.
 // Run all as root on Linux with "make e2e SUITE=incidents FULL=1".
 package incidents

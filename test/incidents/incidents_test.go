@@ -25,7 +25,7 @@ const namedWithin = 30 * time.Second
 type incident struct {
 	// name is that of the row's service in the namespace shop, and of its other objects.
 	name string
-	// sample is true for the rows that CI runs.
+	// sample is true for the rows that run without FULL=1.
 	sample bool
 	// build starts a healthy service. It returns the call of its client, and what will break it.
 	build func(*fixture) (load.Call, fault)

@@ -253,9 +253,9 @@ func (r *faultyRegion) flooded(t *testing.T) {
 func TestLimitsAndKeysSurviveOrdinaryFaults(t *testing.T) {
 	t.Parallel()
 	r := newFaultyRegion(t)
-	row := func(name string, inCI bool, run func(*testing.T)) {
+	row := func(name string, quick bool, run func(*testing.T)) {
 		t.Run(name, func(t *testing.T) {
-			if !inCI {
+			if !quick {
 				suite.Full.Require(t)
 			}
 			await.Until(t, patience, "the previous fault to end", r.round)

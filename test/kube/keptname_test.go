@@ -171,7 +171,7 @@ func (x *fixture) overflows() {
 	x.Logf("the name overflowed after %s", time.Since(began).Round(time.Millisecond))
 }
 
-// overflow also runs in CI, on the testbed of TestKEP1645.
+// overflow also runs without FULL=1, on the testbed of TestKEP1645.
 func overflow(x *fixture) {
 	before := x.deployInBoth()
 	x.hasNoKeptSlices(west)

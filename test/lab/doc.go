@@ -11,7 +11,7 @@
 // what the one before has left.
 //
 // Everything that is chosen at random follows from one seed, which each run
-// prints and FEDERATOR_SEED repeats. CI plays a fixed set of scenarios, and "make lab" plays all. What
+// prints and FEDERATOR_SEED repeats. The suite plays a fixed set of scenarios, and "make lab" plays all. What
 // each scenario found goes into FEDERATOR_LAB_RESULTS as JSON, of which package
 // table makes the table in test/lab/README.md.
 //

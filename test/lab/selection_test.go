@@ -10,9 +10,9 @@ import (
 	"github.com/federator/federator/test/support/suite"
 )
 
-// inCI are the scenarios that CI plays: those that have found a bug in federator, and the most common fault of each
+// sample are the scenarios that run without FULL=1: those that have found a bug in federator, and the most common fault of each
 // other kind. The release check plays all.
-var inCI = []string{
+var sample = []string{
 	"20 % loss",
 	"one way", // found a region that kept its traffic while it could not answer
 	"leader killed",
@@ -27,12 +27,12 @@ func selected(scenarios []lab.Scenario) []lab.Scenario {
 	if suite.Full.Selected() {
 		return scenarios
 	}
-	return slices.DeleteFunc(scenarios, func(s lab.Scenario) bool { return !slices.Contains(inCI, s.Name) })
+	return slices.DeleteFunc(scenarios, func(s lab.Scenario) bool { return !slices.Contains(sample, s.Name) })
 }
 
 func TestTheScenariosOfCIExist(t *testing.T) {
 	all := slices.Concat(lab.WideScenarios(), lab.DeepScenarios())
-	for _, name := range inCI {
+	for _, name := range sample {
 		if !slices.ContainsFunc(all, func(s lab.Scenario) bool { return s.Name == name }) {
 			t.Errorf("there is no scenario %q", name)
 		}

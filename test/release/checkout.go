@@ -13,10 +13,11 @@ type checkout string
 // dirty ends the name of a commit whose checkout has changes.
 const dirty = "-dirty"
 
-// exceptResults leaves out the files that the steps write, as pathspecs of Git.
+// exceptResults leaves out the files that the steps and the measurements write, as pathspecs of Git.
 func exceptResults(paths ...string) []string {
 	return slices.Concat([]string{"--"}, paths, []string{
 		":!" + pagePath, ":!README.md", ":!docs/failover.svg", ":!test/lab/README.md", ":!test/conformance/*/report.yaml",
+		":!docs/reference/measurements.md", ":!test/performance/README.md",
 	})
 }
 

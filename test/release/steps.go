@@ -87,7 +87,7 @@ func steps() []step {
 			{suites: "ingress globalfailover", except: timeLimits},
 			{suites: "ingress", only: timeLimits},
 		}},
-		{"mesh", ofProxies + "mesh", []run{
+		{"mesh", ofProxies + "mesh identity machine", []run{
 			{suites: "mesh encryption"},
 			{suites: "sidecars"},
 			{suites: "networks"},

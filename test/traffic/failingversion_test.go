@@ -62,7 +62,7 @@ type failingVersion struct {
 	// traffic is where requests are answered while the step lasts.
 	traffic shares
 	rollout string
-	// sampled names the kind of client with which the row runs in CI.
+	// sampled names the kind of client with which the row runs without FULL=1.
 	sampled string
 }
 

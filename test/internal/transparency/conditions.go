@@ -21,7 +21,7 @@ type Condition struct {
 // GuaranteedMemory is the default memory limit of the sidecar of a pod whose QoS class is Guaranteed.
 const GuaranteedMemory = 256 << 20
 
-// SlowConditions returns the conditions that take too long for CI.
+// SlowConditions returns the conditions that take too long to run without FULL=1.
 func SlowConditions() []Condition {
 	memory := cgroup.Limits{Memory: GuaranteedMemory}
 	return []Condition{
