@@ -93,8 +93,8 @@ const (
 	Unprotected
 	// NoTarget means that a policy which restricts requests names a target that does not exist.
 	NoTarget
-	// AnyAudience means that a policy admits the tokens that were issued for other applications.
-	AnyAudience
+	// LenientJWT means that a policy admits the tokens of other applications, or tokens that never expire.
+	LenientJWT
 )
 
 func (r *Report) add(effect Effect, format string, args ...any) {
@@ -249,7 +249,10 @@ func (r reporter) report(key Key) []Report {
 	if key.Kind == EdgePolicy && r.edgePolicies[key].Spec.JWT != nil {
 		for i, provider := range r.edgePolicies[key].Spec.JWT.Providers {
 			if provider.AnyAudience {
-				report.add(AnyAudience, "jwt.providers[%d] has no audiences, so it admits the tokens of other applications", i)
+				report.add(LenientJWT, "jwt.providers[%d] has no audiences, so it admits the tokens of other applications", i)
+			}
+			if !provider.RequiresExpiration() {
+				report.add(LenientJWT, "jwt.providers[%d] admits tokens that never expire", i)
 			}
 		}
 	}

@@ -44,7 +44,7 @@ var (
 		"A route may be public by mistake: the target of an edge policy does not exist, or another rule [takes its "+
 			"requests](objects.md#overlaps-with-protected-rules).")
 	codeJWTLenient = problem.Declare("jwt-lenient", problem.Warning, "JWT policy admits too many tokens",
-		"An EdgePolicy admits [the tokens of other applications](../ingress/set-up.md#require-a-jwt), because a provider has `anyAudience`.")
+		"An EdgePolicy admits [the tokens of other applications, or tokens that never expire](../ingress/set-up.md#require-a-jwt).")
 )
 
 // Name is that of the examination.
@@ -200,10 +200,10 @@ func problemFor(kind traffic.Kind, effect compile.Effect) (p feature.Problem) {
 		p.Code = codeIngressShadowed
 		p.Expected = "all of it takes effect"
 		p.Action = "remove the part that has no effect, or make it more specific"
-	case compile.AnyAudience:
+	case compile.LenientJWT:
 		p.Code = codeJWTLenient
-		p.Expected = "each provider names the audiences that it accepts"
-		p.Action = "replace anyAudience by audiences, unless the issuer serves only this application"
+		p.Expected = "each provider names the audiences that it accepts, and requires tokens to expire"
+		p.Action = "replace anyAudience by audiences, unless the issuer serves only this application, and set requireExpiration: true"
 	case compile.Unprotected, compile.NoTarget:
 		p.Code = codeIngressUnprotected
 		p.Expected = "edge policies protect the requests that they were written for"

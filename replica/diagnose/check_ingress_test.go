@@ -120,7 +120,7 @@ var _ = registerCases(
 	},
 	problemCase{
 		name:     "an edge policy admits any audience",
-		setup:    withIngressFinding(compile.EdgePolicy, "", compile.AnyAudience),
+		setup:    withIngressFinding(compile.EdgePolicy, "", compile.LenientJWT),
 		want:     []finding{{Severity: "warning", Code: "jwt-lenient", Subject: "edgepolicy/shop/a"}},
 		wantText: "anyAudience",
 	},
