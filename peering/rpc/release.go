@@ -26,8 +26,8 @@ const lastUnstated = raftprotocol.Handover
 
 // checkRelease refuses the calls of a replica that is too old.
 //
-// A sibling keeps the calls by which it takes part in Raft and updates its record. By that record, the state machine refuses every
-// command that the sibling could not read.
+// An old replica of this region may still make the calls by which it takes part in Raft and updates its record. The state machine
+// reads that record, and refuses every command that the old replica could not read.
 func (a *Access) checkRelease(ctx context.Context, caller identity.ID, method string) error {
 	switch method {
 	case pb.Siblings_Propose_FullMethodName, pb.Siblings_ReadIndex_FullMethodName, pb.Siblings_Announce_FullMethodName:
