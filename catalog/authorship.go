@@ -2,38 +2,47 @@ package catalog
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"maps"
 	"slices"
 	"strings"
 )
 
 // Every region stores all objects and forwards them, so each copy has a writer and a holder. If south forwards a policy that names
-// east as its writer, south could have forged it. The copy is therefore accepted only if east's [Signature] lists it. A CA is
-// "tainted" once an operator has declared its key stolen, and its signatures then prove nothing.
+// east as its writer, south could have forged it. The copy is therefore accepted only with a valid [Signature]. A CA is "tainted"
+// once an operator has declared its key stolen, and its signatures then prove nothing.
 
-// Signers holds the keys that verify the signatures of objects.
-type Signers struct {
-	// CAs maps the SHA-256 of each untainted CA key, including former ones, to its region.
-	CAs map[[sha256.Size]byte]string
-	// Tainted are the regions that have had a CA tainted.
-	Tainted map[string]bool
-	// Verify checks a signature against a SubjectPublicKeyInfo.
-	Verify func(message, signature, key []byte) bool
+// Signers judges the signatures of objects. Its answers must never change.
+type Signers interface {
+	// HaveSigned reports whether a copy has a valid signature. A second call for the same copy must be cheap.
+	HaveSigned(*Object) bool
+	// MayBeForged reports whether a stolen key may have produced a copy that was accepted earlier.
+	MayBeForged(*Object) bool
 }
 
-// SetSigners re-evaluates all objects if the keys have changed. Until the first call, every
-// copy is accepted.
+// SetSigners evaluates all objects again. Until the first call, every copy is accepted.
 func (c *Catalog) SetSigners(s Signers) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.objects.signers.Verify != nil && maps.Equal(s.CAs, c.objects.signers.CAs) && maps.Equal(s.Tainted, c.objects.signers.Tainted) {
-		return
-	}
-	c.objects.signers, c.objects.signatures = s, map[ObjectKey]*signed{}
+	c.objects.signers = s
 	d := newDirty()
 	d.conditions, d.everyObject = true, true
 	c.settle(d)
+}
+
+// verifyAhead has the signatures verified that some records are going to need. Thousands of them take seconds, for which the lock
+// must not keep DNS waiting.
+func (c *Catalog) verifyAhead(holder string, records []Record) {
+	var forwarded []*Object
+	c.mu.RLock()
+	signers := c.objects.signers
+	for _, r := range records {
+		if o := r.Object; o != nil && signers != nil && !c.objects.needsNoSignature(holder, o) && o.newer(c.objects.find(o.ObjectKey)) {
+			forwarded = append(forwarded, o)
+		}
+	}
+	c.mu.RUnlock()
+	for _, o := range forwarded {
+		signers.HaveSigned(o)
+	}
 }
 
 // Verdict says whether a copy of an object is accepted.
@@ -41,22 +50,29 @@ type Verdict uint8
 
 const (
 	Counts Verdict = iota // the copy is accepted
-	// Unsigned means that there is no proof that the named region wrote the copy and still lists it.
+	// Unsigned means that there is no proof that the named region wrote the copy.
 	Unsigned
 	// Untrusted means that the named region wrote the copy, but is not trusted for this kind of object.
 	Untrusted
+	// Unconfirmed means that the copy may have been deleted; see [Object.Unconfirmed].
+	Unconfirmed
 )
 
 // Verdict decides whether a region's copy is accepted.
 func (c *Catalog) Verdict(holder string, o *Object) Verdict {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
+	if o.SameWrite(c.objects.find(o.ObjectKey)) && !o.Unconfirmed {
+		return Counts // which spares the verification of its signature
+	}
 	return c.objects.verdict(holder, o)
 }
 
 func (a *acceptedObjects) verdict(holder string, o *Object) Verdict {
 	switch {
-	case a.signers.Verify == nil: // SetSigners has not been called yet, so every copy is accepted
+	case o.Unconfirmed && holder != a.records.region:
+		return Unconfirmed
+	case a.signers == nil:
 	case !a.authentic(holder, o):
 		return Unsigned
 	case o.Kind.NeedsTrust() && !a.records.trusts(o.Version.Region):
@@ -66,41 +82,28 @@ func (a *acceptedObjects) verdict(holder string, o *Object) Verdict {
 }
 
 func (a *acceptedObjects) authentic(holder string, o *Object) bool {
-	writer := o.Version.Region
-	switch {
-	case o.Kind == KindSignature:
-		return a.verified(o) != nil
-	case (o.Kind == KindRegionTrust || o.Kind == KindRemoval) && o.Name != writer:
+	if (o.Kind == KindRegionTrust || o.Kind == KindRemoval) && o.Name != o.Version.Region {
 		return false // these objects are named after a region, and only that region may write them
-	// A region spreads its objects over several signatures, and o.part selects the one that must list this object.
-	case a.needsNoSignature(holder, o), a.signatures[SignatureKey(writer, o.part())].lists(o):
-		return true
-	case o.Deleted && a.awaitsSignature(holder, o):
-		return true // otherwise the version that it has deleted would apply again
 	}
-	// No signature lists this copy. Accept it anyway if the writer cannot be expected to have one: it runs release 0.1, was removed, or
-	// has not signed in its current epoch yet. The holder must then be trusted, and the writer must have had no CA tainted.
-	writerHasNotSigned := a.records.registered(writer) != nil && !a.signs(writer)
-	return writerHasNotSigned && !a.signers.Tainted[writer] && a.records.trusts(holder)
+	// A deletion stays in effect while it awaits a signature, or the version that it has deleted would apply again.
+	return a.needsNoSignature(holder, o) || a.signers.HaveSigned(o) || o.Deleted && a.awaitsSignature(holder, o)
 }
 
-// needsNoSignature is true for a copy that came directly from its writer, and for the local region's copy, which was verified before it
-// was stored. After a taint of the writer's CA, the local copy needs a signature again, because a stolen key may have signed it.
+// needsNoSignature is true for a copy that came directly from its writer, and for the local region's copy, which was accepted before
+// it was stored. After a taint of the writer's CA, the local copy needs a signature again.
 func (a *acceptedObjects) needsNoSignature(holder string, o *Object) bool {
-	writer := o.Version.Region
-	return holder == writer || (holder == a.records.region && !a.signers.Tainted[writer])
+	return holder == o.Version.Region || holder == a.records.region && (a.signers == nil || !a.signers.MayBeForged(o))
 }
 
-// awaitsSignature is true for the local copy of an object whose writer is a member, had its CA tainted, and has not signed again.
-// Nobody can tell yet whether that copy is genuine or forged. Provenance does not wait: it grants nothing, and without it a
-// credential that the thief has created would not be revoked.
+// awaitsSignature is true for a local copy that has lost its signature by a taint, and whose writer is still a member. Nobody can
+// tell whether the copy is genuine until the writer has signed its objects again. Provenance does not wait: it grants nothing,
+// and without it a credential that the thief has created would not be revoked.
 func (a *acceptedObjects) awaitsSignature(holder string, o *Object) bool {
-	writer := o.Version.Region
-	if holder != a.records.region || !a.signers.Tainted[writer] || o.Kind == KindProvenance {
+	if holder != a.records.region || a.needsNoSignature(holder, o) || o.Kind == KindProvenance {
 		return false
 	}
-	entry := a.records.registered(writer)
-	return entry != nil && !entry.Removed && !a.signs(writer)
+	entry := a.records.registered(o.Version.Region)
+	return entry != nil && !entry.Removed && !a.signers.HaveSigned(o)
 }
 
 // blocksOlderVersions is true for a copy that awaits a signature and grants access. It grants nothing meanwhile, and neither does
@@ -109,8 +112,7 @@ func (a *acceptedObjects) blocksOlderVersions(holder string, o *Object) bool {
 	return o.Kind.NeedsTrust() && a.awaitsSignature(holder, o) && a.records.trusts(o.Version.Region)
 }
 
-// Signs reports whether a region is a member that has signed in its current epoch. Until then,
-// a restored region may still lack objects that it wrote earlier.
+// Signs reports whether a region's own records have an object that it has signed with a valid key.
 func (c *Catalog) Signs(region string) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -118,16 +120,16 @@ func (c *Catalog) Signs(region string) bool {
 }
 
 func (a *acceptedObjects) signs(region string) bool {
-	first := a.signatures[SignatureKey(region, 0)]
-	entry := a.records.registered(region)
-	if first == nil || entry == nil || entry.Removed {
+	st := a.records.regions[region]
+	if st == nil || a.signers == nil {
 		return false
 	}
-	epoch := entry.Epoch // from the authority's registry, which may lag behind the region's own state
-	if st := a.records.regions[region]; st != nil {
-		epoch = max(epoch, st.version.Epoch)
+	for _, r := range st.byKind[RecordObject] {
+		if r.Object.Version.Region == region && a.signers.HaveSigned(r.Object) {
+			return true
+		}
 	}
-	return first.epoch == epoch
+	return false
 }
 
 // Void returns the objects that the local region must drop. They are no longer accepted, and
@@ -138,13 +140,22 @@ func (c *Catalog) Void() (void []*Object) {
 	if c.records.regions[c.region] == nil {
 		return nil
 	}
-	for _, r := range c.records.regions[c.region].byKind[RecordObject] {
-		o := r.Object
+	a := &c.objects
+	signsAgain := map[string]bool{}
+	for k, r := range c.records.regions[c.region].byKind[RecordObject] {
+		o, writer := r.Object, r.Object.Version.Region
 		// A local copy that is newer than the effective object has been rejected: had it been accepted, it would be that object.
-		// One that blocks older versions stays until its writer has signed again.
-		rejected := c.objects.wouldChangeWinner(o) && !c.objects.blocksOlderVersions(c.region, o)
-		// Keep a rejected signature, because the CA key that verifies it may still arrive. Drop it only if its writer had a CA tainted.
-		if rejected && (o.Kind != KindSignature || c.objects.signers.Tainted[o.Version.Region]) {
+		rejected := a.wouldChangeWinner(o)
+		if o.Deleted && a.awaitsSignature(c.region, o) || a.blocksOlderVersions(c.region, o) {
+			// A taint invalidates all keys of a region. So records with a valid signature are newer than the taint, and have
+			// every genuine version from before it, or a later one.
+			if _, known := signsAgain[writer]; !known {
+				signsAgain[writer] = a.signs(writer)
+			}
+			atWriter := c.records.regions[writer].record(k)
+			rejected = signsAgain[writer] && (atWriter == nil || o.newer(atWriter.Object))
+		}
+		if rejected {
 			void = append(void, o)
 		}
 	}
@@ -168,9 +179,9 @@ type Copy struct {
 func (c *Catalog) UnsignedCopies() (all []Copy) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for k := range c.objects.forwarded {
+	for k := range c.objects.rejected {
 		for holder, o := range c.records.copies(k) {
-			if holder != c.region && c.objects.wouldChangeWinner(o) && c.objects.verdict(holder, o) == Unsigned {
+			if holder != c.region && o.Kind != KindSignatureList && c.objects.wouldChangeWinner(o) && c.objects.verdict(holder, o) == Unsigned {
 				all = append(all, Copy{holder, o})
 			}
 		}

@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"crypto/ed25519"
-	"crypto/sha256"
 	"encoding/json"
 	"slices"
 	"testing"
@@ -11,23 +9,25 @@ import (
 	"pgregory.net/rapid"
 )
 
-// keyOf derives a CA key from a name. Any algorithm works, because the catalog only calls Signers.Verify.
-func keyOf(name string) ed25519.PrivateKey {
-	seed := sha256.Sum256([]byte(name))
-	return ed25519.NewKeyFromSeed(seed[:])
+// testSigners accept a signature whose key is named after the writer. After a taint, the key is "next" instead. Package authorship
+// has the real ones.
+type testSigners struct{ tainted []string }
+
+func signers(tainted ...string) Signers { return testSigners{tainted} }
+
+func (s testSigners) MayBeForged(o *Object) bool { return slices.Contains(s.tainted, o.Version.Region) }
+
+func (s testSigners) HaveSigned(o *Object) bool {
+	if s.MayBeForged(o) {
+		return o.Signature != nil && string(o.Signature.Key) == "next"
+	}
+	return o.Signature != nil && string(o.Signature.Key) == o.Version.Region
 }
 
-func signers(tainted ...string) Signers {
-	s := Signers{CAs: map[[sha256.Size]byte]string{}, Tainted: map[string]bool{}}
-	s.Verify = func(message, signature, key []byte) bool { return ed25519.Verify(key, message, signature) }
-	for _, region := range []string{"west", "east", "south", "gone"} {
-		if slices.Contains(tainted, region) {
-			s.Tainted[region] = true
-		} else {
-			s.CAs[sha256.Sum256(keyOf(region).Public().(ed25519.PublicKey))] = region
-		}
-	}
-	return s
+func signedBy(key string, o *Object) *Object {
+	signed := *o
+	signed.Signature = &Signature{Key: []byte(key)}
+	return &signed
 }
 
 func objectBy(region string, kind ObjectKind, name string, generation uint64, spec string) *Object {
@@ -37,21 +37,6 @@ func objectBy(region string, kind ObjectKind, name string, generation uint64, sp
 		Spec:      json.RawMessage(spec),
 		Actor:     "ada",
 	}
-}
-
-// signatures signs objects for a region in its first epoch, with the named key.
-func signatures(region, key string, generation uint64, objects ...*Object) (all []*Object) {
-	for part, digests := range Digests(region, objects) {
-		if part > 0 && len(digests) == 0 {
-			continue
-		}
-		o := &Object{ObjectKey: SignatureKey(region, part), Version: ObjectVersion{Generation: generation, Region: region}}
-		s := Signature{Epoch: 1, Digests: digests, Key: keyOf(key).Public().(ed25519.PublicKey)}
-		s.Value = ed25519.Sign(keyOf(key), s.Message(o))
-		o.Spec, _ = json.Marshal(s)
-		all = append(all, o)
-	}
-	return all
 }
 
 // threeRegions returns the catalog of the authority region west, before it has received anything from east and south.
@@ -79,111 +64,44 @@ func (c *Catalog) publishCopy(region string, objects ...*Object) {
 // The local region, west, decides whether to accept a copy of the object o that the region holder publishes. A case without want
 // expects the verdict Counts, which accepts it.
 //
-// A copy needs the signature of the region that wrote the object, unless:
-//   - it comes directly from that writer,
-//   - west has already verified and stored ("adopted") it, or
-//   - a trusted holder forwards it for a writer that was removed or signs nothing.
-//
-// The last two exceptions end when the writer is tainted, which means that its CA key was stolen.
-//
-// Operators and bundles grant access, so west must also trust their writer. Only west itself may write whom it trusts.
+// A copy needs a signature, unless it comes directly from its writer, or west has already stored ("adopted") it. The second exception
+// ends when the writer is tainted, which means that its CA key was stolen. Operators and bundles grant access, so west must also trust
+// their writer. Only west itself may write whom it trusts.
 func TestVerdictOnObjectCopies(t *testing.T) {
 	policy := objectBy("east", KindPolicy, "default", 2, `{}`)
-	admin := objectBy("east", KindOperator, "ada", 2, `{"role":"admin"}`)
+	admin := signedBy("east", objectBy("east", KindOperator, "ada", 2, `{"role":"admin"}`))
 	ofGone := objectBy("gone", KindPolicy, "default", 2, `{}`) // the region "gone" has been removed from the federation
-	changed := func(change func(*Object)) *Object { o := *policy; change(&o); return &o }
-	// The arguments of signatures are the region, the owner of the signing key, the generation, and the objects to list.
-	signed := signatures("east", "east", 1, policy, admin)
-	emptySignature := signatures("east", "east", 1) // shows that east signs its objects, but lists none
+	unconfirmed := *signedBy("east", policy)
+	unconfirmed.Unconfirmed = true
 	for name, c := range map[string]struct {
-		holder       string
-		o            *Object
-		otherObjects []*Object // the other objects that south holds
-		trust        string    // the regions that west trusts, as JSON: `{}` is none, and "" is all
-		tainted      string    // a region whose CA key was stolen
-		want         Verdict
+		holder  string
+		o       *Object
+		trust   string // the regions that west trusts, as JSON: `{}` is none, and "" is all
+		tainted string // a region whose CA key was stolen
+		want    Verdict
 	}{
-		"from its writer":                 {holder: "east", o: policy, otherObjects: emptySignature},
-		"forwarded with its signature":    {holder: "south", o: policy, otherObjects: signed},
-		"forwarded without its signature": {holder: "south", o: policy, otherObjects: emptySignature, want: Unsigned},
-		"signed by another region": {
-			holder:       "south",
-			o:            policy,
-			otherObjects: append(signatures("east", "south", 2, policy), emptySignature...),
-			want:         Unsigned,
-		},
-		"with another spec": {
-			holder:       "south",
-			o:            changed(func(o *Object) { o.Spec = []byte(`{"ramp":"1s"}`) }),
-			otherObjects: signed,
-			want:         Unsigned,
-		},
-		"with another actor": {
-			holder:       "south",
-			o:            changed(func(o *Object) { o.Actor = "eve" }),
-			otherObjects: signed,
-			want:         Unsigned,
-		},
-		"with a later version": {
-			holder:       "south",
-			o:            changed(func(o *Object) { o.Version.Generation++ }),
-			otherObjects: signed,
-			want:         Unsigned,
-		},
-		"as a deletion": {
-			holder:       "south",
-			o:            changed(func(o *Object) { o.Deleted = true }),
-			otherObjects: signed,
-			want:         Unsigned,
-		},
-		"with acknowledgements": {
-			holder:       "south",
-			o:            changed(func(o *Object) { o.Acks = []string{"south"} }),
-			otherObjects: signed,
-		},
-		"of a region that does not sign":                 {holder: "south", o: policy},
-		"unsigned, and forwarded by an untrusted region": {holder: "south", o: policy, trust: `{"regions":["east"]}`, want: Unsigned},
-		"from an unknown region": {
-			holder: "south",
-			o:      objectBy("mars", KindPolicy, "default", 2, `{}`),
-			want:   Unsigned,
-		},
-		"the last write of a removed region": {holder: "south", o: ofGone, otherObjects: signatures("gone", "gone", 1)},
-		"what a removed region signed": {
-			holder:       "south",
-			o:            ofGone,
-			otherObjects: signatures("gone", "gone", 1, ofGone),
-			trust:        `{}`,
-		},
-		"signed by a removed region that is tainted": {
-			holder:       "south",
-			o:            ofGone,
-			otherObjects: signatures("gone", "gone", 1, ofGone),
-			tainted:      "gone",
-			want:         Unsigned,
-		},
-		"adopted":                            {holder: "west", o: policy, otherObjects: emptySignature},
-		"adopted before a taint":             {holder: "west", o: policy, otherObjects: signed, tainted: "east", want: Unsigned},
-		"from its writer after a taint":      {holder: "east", o: policy, otherObjects: signed, tainted: "east"},
-		"an operator of a trusted region":    {holder: "south", o: admin, otherObjects: signed, trust: `{"regions":["east"]}`},
+		"from its writer":                    {holder: "east", o: policy},
+		"forwarded with its signature":       {holder: "south", o: signedBy("east", policy), trust: `{}`},
+		"forwarded without a signature":      {holder: "south", o: policy, want: Unsigned},
+		"signed by another region":           {holder: "south", o: signedBy("south", policy), want: Unsigned},
+		"signed by a removed region":         {holder: "south", o: signedBy("gone", ofGone)},
+		"unsigned, of a removed region":      {holder: "south", o: ofGone, want: Unsigned},
+		"of a removed and tainted region":    {holder: "west", o: signedBy("gone", ofGone), tainted: "gone", want: Unsigned},
+		"adopted":                            {holder: "west", o: policy},
+		"adopted before a taint":             {holder: "west", o: signedBy("east", policy), tainted: "east", want: Unsigned},
+		"signed again after a taint":         {holder: "west", o: signedBy("next", policy), tainted: "east"},
+		"from its writer after a taint":      {holder: "east", o: policy, tainted: "east"},
+		"from another region's old backup":   {holder: "east", o: &unconfirmed, want: Unconfirmed},
+		"from this region's old backup":      {holder: "west", o: &unconfirmed},
+		"an operator of a trusted region":    {holder: "south", o: admin, trust: `{"regions":["east"]}`},
 		"an operator of an untrusted region": {holder: "east", o: admin, trust: `{"regions":["south"]}`, want: Untrusted},
-		"a bundle of an untrusted region": {
-			holder: "east",
-			o:      objectBy("east", "bundle", "x@east", 1, `{}`),
-			trust:  `{}`,
-			want:   Untrusted,
-		},
-		"a policy of an untrusted region": {holder: "east", o: policy, trust: `{}`},
-		"a list that cannot be read":      {holder: "east", o: admin, trust: `[]`, want: Untrusted},
-		"another region's trust settings": {
-			holder: "east",
-			o:      objectBy("east", KindRegionTrust, "west", 9, `{"all":true}`),
-			want:   Unsigned,
-		},
+		"a bundle of an untrusted region":    {holder: "east", o: objectBy("east", "bundle", "x@east", 1, `{}`), trust: `{}`, want: Untrusted},
+		"a policy of an untrusted region":    {holder: "east", o: policy, trust: `{}`},
+		"a list that cannot be read":         {holder: "east", o: admin, trust: `[]`, want: Untrusted},
+		"another region's trust settings":    {holder: "east", o: objectBy("east", KindRegionTrust, "west", 9, `{"all":true}`), want: Unsigned},
 	} {
 		view := threeRegions(signers(c.tainted))
-		view.publishCopy(c.holder, c.o) // the copy arrives before the objects that decide about it
-		view.publishCopy("south", c.otherObjects...)
+		view.publishCopy(c.holder, c.o) // the copy arrives before the list that decides about it
 		if c.trust != "" {
 			view.publishCopy("west", objectBy("west", KindRegionTrust, "west", 1, c.trust))
 		}
@@ -202,30 +120,28 @@ func TestVerdictOnObjectCopies(t *testing.T) {
 	}
 }
 
-// East created an operator, and later deleted it. South still forwards the old object with east's old signature.
-// East's newer signature does not list the object, so south cannot bring the operator back.
-func TestSignaturesPreventReplayOfDeletedObject(t *testing.T) {
-	admin := objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`)
+// East was restored from a backup that lacks an operator. South still forwards that, and east's silence does not end it.
+// East's deletion does, although the signature stays valid.
+func TestOnlyATombstoneEndsASignedVersion(t *testing.T) {
+	admin := signedBy("east", objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`))
 	view := threeRegions(signers())
-	// The arguments of signatures are the region, the owner of the signing key, the generation, and the objects to list.
-	view.publishCopy("south", append(signatures("east", "east", 1, admin), admin)...)
+	view.publishCopy("east", admin)
+	view.publishCopy("south", admin)
+	_ = view.Reset(Snapshot{Region: "east", Version: Version{Epoch: 2}}, time.Time{})
 	if view.Object(admin.ObjectKey) != admin || len(view.UnsignedCopies()) > 0 {
-		t.Fatal("the operator must be accepted while east's signature lists it")
+		t.Fatal("the operator is not in effect")
 	}
-	other := objectBy("east", KindOperator, "bob", 1, `{}`)
-	// A region signs its objects in several parts, chosen by a hash of their keys. Find a name in the same part as admin, so that
-	// the new signature replaces the one that lists admin.
-	for other.part() != admin.part() {
-		other.Name += "b"
-	}
-	view.publishCopy("east", signatures("east", "east", 2, other)...) // east has deleted the object and dropped its tombstone
-	if got := view.UnsignedCopies(); view.Object(admin.ObjectKey) != nil || !slices.Equal(got, []Copy{{"south", admin}}) {
-		t.Errorf("expected the old copy to be named and not in force, found %v", got)
+	tombstone := objectBy("east", KindOperator, "ada", 2, ``)
+	tombstone.Deleted = true
+	view.publishCopy("west", tombstone)
+	view.publishCopy("south", admin)
+	if got := view.Object(admin.ObjectKey); got != tombstone {
+		t.Errorf("got %+v, want the tombstone", got)
 	}
 }
 
 // West has lost its link to east, and still has east's admin from before. East has since changed that operator, and west has stored
-// the change through south. When east's CA is tainted, the admin must not return, until east's next signature decides.
+// the change through south. When east's CA is tainted, the admin must not return, until east has signed again.
 func TestTaintDoesNotBringBackADeletedOperator(t *testing.T) {
 	admin := objectBy("east", KindOperator, "ada", 1, `{"role":"admin"}`)
 	viewer := objectBy("east", KindOperator, "ada", 2, `{"role":"viewer"}`)
@@ -242,11 +158,8 @@ func TestTaintDoesNotBringBackADeletedOperator(t *testing.T) {
 	} {
 		view := threeRegions(signers())
 		view.publishCopy("east", admin)
-		view.publishCopy("south", append(signatures("east", "east", 1, c.change), c.change)...)
 		view.publishCopy("west", c.change)
-		afterTaint := signers("east")
-		afterTaint.CAs[sha256.Sum256(keyOf("next").Public().(ed25519.PublicKey))] = "east"
-		view.SetSigners(afterTaint)
+		view.SetSigners(signers("east"))
 		if got := view.Object(admin.ObjectKey); got != c.meanwhile || len(view.Void()) > 0 {
 			t.Errorf("%s: after the taint, west has %+v and drops %v; want %+v", name, got, view.Void(), c.meanwhile)
 		}
@@ -254,8 +167,12 @@ func TestTaintDoesNotBringBackADeletedOperator(t *testing.T) {
 		if c.genuine {
 			want = c.change
 		}
-		view.publishCopy("south", signatures("east", "next", 2, want)...)
-		if got, dropped := view.Object(admin.ObjectKey), slices.Contains(view.Void(), c.change); got != want || dropped == c.genuine {
+		view.publishCopy("east", signedBy("next", want))
+		dropped := slices.Contains(view.Void(), c.change)
+		if dropped {
+			view.publishCopy("west", signedBy("next", want))
+		}
+		if got := view.Object(admin.ObjectKey); !want.SameWrite(got) || dropped == c.genuine {
 			t.Errorf("%s: after east has signed, west has %+v, want %+v; it drops its copy: %t", name, got, want, dropped)
 		}
 	}
@@ -307,8 +224,11 @@ func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 				view.SetSigners(signers(writer))
 			case 1: // west trusts the writer alone
 				view.publishCopy("west", objectBy("west", KindRegionTrust, "west", step+1, `{"regions":["`+writer+`"]}`))
-			case 2, 3: // the writer signs its objects among the newer half
-				view.publishCopy(holder, signatures(writer, writer, step+1, written[len(written)/2:]...)...)
+			case 2, 3: // a signature follows a write
+				if len(written) > 0 {
+					o := rapid.SampledFrom(written).Draw(t, "signed")
+					view.publishCopy(holder, signedBy(rapid.SampledFrom([]string{o.Version.Region, "next"}).Draw(t, "key"), o))
+				}
 			default:
 				written = append(written, objectBy(writer, rapid.SampledFrom([]ObjectKind{KindPolicy, KindOperator}).Draw(t, "kind"), "x", step+1, `{}`))
 				view.publishCopy(holder, written[len(written)-1])
@@ -331,22 +251,6 @@ func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 					t.Fatalf("%s: expected version %v, found %v", o.ObjectKey, want, got)
 				}
 			}
-		}
-	})
-}
-
-// South alters the name or spec of east's signature, which lists no objects in epoch 1. No other content may pass verification.
-func FuzzSignature(f *testing.F) {
-	genuine := signatures("east", "east", 1)[0]
-	f.Add(genuine.Name, []byte(genuine.Spec))
-	f.Add("east.-1", []byte(`{"digests":"AAAA"}`))
-	f.Fuzz(func(t *testing.T, name string, spec []byte) {
-		o := *genuine
-		o.Name, o.Spec = name, spec
-		view := threeRegions(signers())
-		view.publishCopy("south", &o)
-		if s := view.objects.signatures[o.ObjectKey]; s != nil && (name != genuine.Name || s.epoch != 1 || len(s.digests) > 0) {
-			t.Errorf("%q %q counts, and east did not sign it", name, spec)
 		}
 	})
 }

@@ -44,7 +44,7 @@ func TestBreakerDecisionExpiry(t *testing.T) {
 			errorFailoverRecord(),
 			breakerRecord("west", tt.decidedAt, tt.duration))
 		c.Advance(t0.Add(tt.lasts - time.Second))
-		c.SetSigners(Signers{}) // reads all objects again, which must not extend the decision
+		c.SetSigners(nil) // reads all objects again, which must not extend the decision
 		if c.Service(checkout).Breakers["west"] == nil {
 			t.Errorf("%s: the decision expired early", name)
 		}

@@ -153,6 +153,7 @@ func (st *regionState) take(k RecordKey) *Record {
 // Apply applies one change to a region. A change that is already contained is
 // ignored; one whose predecessor is missing returns [ErrGap] and changes nothing.
 func (c *Catalog) Apply(d Delta, now time.Time) error {
+	c.verifyAhead(d.Region, d.Upserts)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advanceTime(now)

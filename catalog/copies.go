@@ -2,27 +2,37 @@ package catalog
 
 import "slices"
 
-// repeatsWinner reports whether next, the holder region's new copy of an object, only repeats the version in effect (the winner).
-// Every region forwards every write, so a replica would otherwise rebuild its conditions and wake all watchers once for each
-// region. old is the copy that next replaces. Either may be nil.
+// noteCopy marks what the holder region's new copy of an object affects. old is the copy that next replaces. Either may be nil.
 //
-// The local region's copy is never skipped, because the leader's tasks watch for its arrival. Nor is the copy of the region that
-// wrote the object, because that copy makes the version valid even without a signature.
-func (a *acceptedObjects) repeatsWinner(holder string, old, next *Record) bool {
-	if next == nil || holder == a.records.region || holder == next.Object.Version.Region {
-		return false
+// Every region forwards every write, and then its signature. A replica must not rebuild its conditions and wake all watchers for each
+// of those copies, so it skips the ones that only repeat the version in effect (the winner). The first copies of the writer and of the
+// local region are not skipped, because they make a version valid even without a signature.
+func (a *acceptedObjects) noteCopy(holder string, key RecordKey, old, next *Record, d *dirty) {
+	if next == nil {
+		d.objects[old.Object.ObjectKey] = struct{}{}
+		return
 	}
-	winner := a.objects.find(next.Object.ObjectKey)
-	if winner == nil || winner.Version != next.Object.Version {
-		return false
+	o := next.Object
+	winner := a.objects.find(o.ObjectKey)
+	repeatsWinner := o.SameWrite(winner) && o.Unconfirmed == winner.Unconfirmed
+	switch {
+	case !repeatsWinner:
+	case old != nil && o.SameWrite(old.Object) && o.Unconfirmed == old.Object.Unconfirmed: // only the signature has changed
+		// The leader's tasks wait for a signature that the local region lacks.
+		stored := a.records.regions[a.records.region].record(key)
+		d.signatures = d.signatures || holder == a.records.region || stored == nil || !stored.Object.Signature.Equal(o.Signature)
+		if a.needsNoSignature(holder, o) || old.Object != winner {
+			return
+		}
+	case holder != a.records.region && holder != o.Version.Region && (old == nil || winner.newer(old.Object)):
+		return
 	}
-	// If the replaced copy was the winner itself, or newer than it, the winner must be chosen again.
-	return old == nil || old.Object != winner && old.Object.Version.Compare(winner.Version) <= 0
+	d.objects[o.ObjectKey] = struct{}{}
 }
 
-// UnadoptedObjects returns the holder region's objects that the local region has not stored ("adopted") in the same version,
-// ordered by key. A tombstone is also returned if its acknowledgements differ. local is the version of the local
-// Raft state. If the catalog is not at that version, it cannot tell what is stored, and returns all of the holder's objects.
+// UnadoptedObjects returns the holder region's objects that the local region has not stored ("adopted") in the same version and with
+// the same signature, ordered by key. local is the version of the local Raft state. If the catalog is not at that version, it cannot
+// tell what is stored, and returns all of the holder's objects.
 func (c *Catalog) UnadoptedObjects(holder string, local Version) (objects []Object) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -36,7 +46,7 @@ func (c *Catalog) UnadoptedObjects(holder string, local Version) (objects []Obje
 	}
 	for k, r := range remote.byKind[RecordObject] {
 		adopted := stored[k]
-		if adopted == nil || adopted.Object.Version != r.Object.Version || !slices.Equal(adopted.Object.Acks, r.Object.Acks) {
+		if adopted == nil || adopted.Object.Version != r.Object.Version || !adopted.Object.Signature.Equal(r.Object.Signature) {
 			objects = append(objects, *r.Object)
 		}
 	}

@@ -11,12 +11,13 @@ import (
 type copyFeeder struct {
 	*Catalog
 	fail func(...any)
+	key  string // signs the copies, unless it is empty
 }
 
 var copiedPolicy = ObjectKey{KindPolicy, "shop/checkout"}
 
 func newCopyFeeder(fail func(...any), holders ...string) copyFeeder {
-	f := copyFeeder{New("own", "own"), fail}
+	f := copyFeeder{Catalog: New("own", "own"), fail: fail}
 	for _, holder := range holders {
 		if err := f.Reset(Snapshot{Region: holder, Version: Version{Epoch: 1, Seq: 1}}, time.Time{}); err != nil {
 			fail(err)
@@ -30,6 +31,9 @@ func (f copyFeeder) publishCopy(holder string, generation uint64) {
 	record := Record{
 		Object: &Object{ObjectKey: copiedPolicy, Version: ObjectVersion{Generation: generation, Region: "a"}, Spec: []byte("{}")},
 	}
+	if f.key != "" {
+		record.Object = signedBy(f.key, record.Object)
+	}
 	d := Delta{Region: holder, Version: Version{Epoch: 1, Seq: f.Version(holder).Seq + 1}, Upserts: []Record{record}}
 	if generation == 0 {
 		d.Upserts, d.Deletes = nil, []RecordKey{record.Key()}
@@ -39,15 +43,20 @@ func (f copyFeeder) publishCopy(holder string, generation uint64) {
 	}
 }
 
-// Region a writes a policy, and b and c forward the same version. Conditions returns a new pointer after each rebuild, so the
+// Region a writes a policy, and b and c forward the same version. Its signature follows. Conditions returns a new pointer after each rebuild, so the
 // pointer must stay the same.
 func TestForwardedCopiesOfAWriteRebuildNothing(t *testing.T) {
-	f := newCopyFeeder(t.Fatal, "a", "b", "c")
+	f := newCopyFeeder(t.Fatal, "own", "a", "b", "c")
 	for generation := uint64(1); generation <= 2; generation++ {
+		f.key = ""
 		f.publishCopy("a", generation)
+		f.publishCopy("own", generation)
 		before := f.Conditions()
 		f.publishCopy("b", generation)
-		f.publishCopy("c", generation)
+		f.key = "a"
+		for _, holder := range []string{"a", "b", "c", "own"} {
+			f.publishCopy(holder, generation)
+		}
 		if f.Conditions() != before {
 			t.Errorf("copies of generation %d rebuilt the conditions", generation)
 		}
@@ -60,11 +69,12 @@ func TestSkippingRepeatedCopiesLeavesTheSameWinner(t *testing.T) {
 	holders := []string{"own", "a", "b", "c"}
 	rapid.Check(t, func(t *rapid.T) {
 		f := newCopyFeeder(t.Fatal, holders...)
-		if rapid.Bool().Draw(t, "forwarded copies are rejected") {
-			f.SetSigners(Signers{Verify: func(_, _, _ []byte) bool { return false }})
+		if rapid.Bool().Draw(t, "forwarded copies need a signature") {
+			f.SetSigners(signers())
 		}
 		for range 30 {
 			// Region a is always the writer, so other holders only forward the object. Generation 0 removes the holder's copy.
+			f.key = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "signing key")
 			f.publishCopy(rapid.SampledFrom(holders).Draw(t, "holder"), rapid.Uint64Range(0, 3).Draw(t, "generation"))
 			got, unsigned := f.Object(copiedPolicy), len(f.UnsignedCopies()) // the full evaluation must change neither
 			want := f.objects.winner(copiedPolicy)

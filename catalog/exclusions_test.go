@@ -52,7 +52,7 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 			if want, listed := tt.sharesAt[elapsed]; listed && evacuatedShare(c) != want {
 				t.Errorf("%s: after %s, got the share %d, want %d", name, elapsed, evacuatedShare(c), want)
 			}
-			c.SetSigners(Signers{}) // reads all objects again, which must not restart it
+			c.SetSigners(nil) // reads all objects again, which must not restart it
 		}
 		if len(c.Conditions().Evacuations) > 0 {
 			t.Errorf("%s: it was taken for the evacuation of a whole region", name)

@@ -6,6 +6,8 @@ const (
 	endpointBytes = 128
 	itemBytes     = 64  // for each item of a list or a map
 	mapBytes      = 256 // for each map, whatever its size
+
+	signatureBytes = 256
 )
 
 // Footprint estimates how many bytes of memory a delta retains. Caches limit the sum of
@@ -28,7 +30,7 @@ func (r *Record) footprint() int {
 	case r.Cluster != nil:
 		return itemBytes*len(r.Cluster.Prefixes) + len(r.Cluster.SourceError)
 	case r.Object != nil:
-		return len(r.Object.Spec) + len(r.Object.Actor) + listFootprint(r.Object.Acks)
+		return len(r.Object.Spec) + len(r.Object.Actor) + signatureBytes
 	case r.Region != nil:
 		return len(r.Region.Intermediate) + listFootprint(r.Region.Clusters)
 	case r.Trust != nil:

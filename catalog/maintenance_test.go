@@ -71,7 +71,7 @@ func TestMaintenanceOfABackendReachesItsRoutesAndEnds(t *testing.T) {
 
 	// A second before the maintenance ends.
 	c.Advance(until.Add(-time.Second))
-	c.SetSigners(Signers{}) // reads all objects again
+	c.SetSigners(nil) // reads all objects again
 	if got := routedEndpoints(); got != nil {
 		t.Errorf("the route leads to %v, want no endpoint", got)
 	}

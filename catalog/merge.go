@@ -22,8 +22,8 @@ type dirty struct {
 	// objects are the keys of the changed objects. everyObject is set when the trust in a region may have changed.
 	objects     map[ObjectKey]struct{}
 	everyObject bool
-	// tombstones is set when a region's copy of a deleted object changed. That rebuilds nothing, but wakes the watchers.
-	tombstones bool
+	// signatures is set when a copy of an object got another signature. That rebuilds nothing, but wakes the watchers.
+	signatures bool
 }
 
 func newDirty() *dirty {
@@ -31,10 +31,9 @@ func newDirty() *dirty {
 }
 
 // affectsConditions reports whether the conditions must be rebuilt. Routes, grants and traffic policies affect only services.
-// A changed signature matters only through the objects that it lists, which are marked separately.
 func (d *dirty) affectsConditions() bool {
 	for k := range d.objects {
-		if _, isTraffic := traffic.KindOf(string(k.Kind)); !isTraffic && k.Kind != KindSignature {
+		if _, isTraffic := traffic.KindOf(string(k.Kind)); !isTraffic {
 			return true
 		}
 	}
@@ -78,10 +77,7 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		o := cmp.Or(next, old).Object
 		isLocalRegionTrust := region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
 		d.everyObject = d.everyObject || isLocalRegionTrust
-		if !c.objects.repeatsWinner(region, old, next) { // skips a forwarded copy of the version that is already in effect
-			d.objects[o.ObjectKey] = struct{}{}
-		}
-		d.tombstones = d.tombstones || o.Deleted
+		c.objects.noteCopy(region, k, old, next, d)
 	default:
 		d.conditions = true
 	}
@@ -193,7 +189,7 @@ func (c *Catalog) settle(d *dirty) {
 		c.cond = c.withRoundTrips(c.cond)
 	}
 	c.applyStrictDefaults(d)
-	d.conditions = d.conditions || d.roundTrips || d.tombstones || len(d.objects) > 0 // watches report objects as conditions
+	d.conditions = d.conditions || d.roundTrips || d.signatures || len(d.objects) > 0 // watches report objects as conditions
 	c.composer.serve(d, c.rules, c.cond, c.now, c.wall())
 	if d.conditions || len(d.services) > 0 {
 		for w := range c.watches {

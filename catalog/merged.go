@@ -21,20 +21,19 @@ type objects struct {
 	distances map[string]map[string]time.Duration
 	// decodedDistances caches each region's decoded distances, so that a change in one region does not decode them all again.
 	decodedDistances map[*Object]map[string]time.Duration
-	// forwarded holds the keys whose newest copy needs a signature. Their winners are recomputed when a signature changes.
-	forwarded map[ObjectKey]struct{}
+	// rejected holds the keys of the objects that may have a rejected copy which is newer than the winner.
+	rejected map[ObjectKey]struct{}
 }
 
 // acceptedObjects chooses the winning version of each object among the copies that the regions hold.
 type acceptedObjects struct {
 	objects
-	records    *regionRecords
-	signers    Signers
-	signatures map[ObjectKey]*signed // the newest valid version of each signature
+	records *regionRecords
+	signers Signers
 }
 
 func newObjects() objects {
-	return objects{policies: map[*Object]*Policy{}, forwarded: map[ObjectKey]struct{}{}}
+	return objects{policies: map[*Object]*Policy{}, rejected: map[ObjectKey]struct{}{}}
 }
 
 // Object returns the winning version of an object, also a deleted one; nil if there is none.
@@ -87,7 +86,6 @@ func (a *acceptedObjects) mergeObjects(d *dirty) {
 	if len(d.objects) == 0 {
 		return
 	}
-	a.readSignatures(d)
 	written := slices.SortedFunc(maps.Keys(d.objects), ObjectKey.compare)
 	all := make([]*Object, 0, len(a.objects.all)+len(written))
 	rest := a.objects.all
@@ -119,19 +117,18 @@ func (a *acceptedObjects) winner(k ObjectKey) (best *Object) {
 			best = o
 		}
 	}
-	delete(a.objects.forwarded, k)
+	delete(a.objects.rejected, k)
 	var blocker *Object
 	for holder, o := range a.records.copies(k) {
 		if !o.newer(best) || a.needsNoSignature(holder, o) {
 			continue
 		}
-		// Evaluate this object again whenever a signature changes. A signature itself depends only on a CA's key.
-		if k.Kind != KindSignature {
-			a.objects.forwarded[k] = struct{}{}
-		}
 		if a.verdict(holder, o) == Counts {
 			best = o
-		} else if a.blocksOlderVersions(holder, o) {
+			continue
+		}
+		a.objects.rejected[k] = struct{}{}
+		if a.blocksOlderVersions(holder, o) && o.newer(blocker) {
 			blocker = o
 		}
 	}

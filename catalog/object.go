@@ -1,9 +1,12 @@
 package catalog
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/netip"
 	"time"
+
+	"github.com/federator/federator/identity"
 )
 
 // ObjectKind tells what the Spec of an [Object] holds.
@@ -37,18 +40,51 @@ type ObjectKey struct {
 // String returns "kind/name".
 func (k ObjectKey) String() string { return string(k.Kind) + "/" + k.Name }
 
-// Object is a federation-wide fact that any region may write; the last writer
-// wins by [ObjectVersion]. A deletion is an object with Deleted set, kept until
-// every region has acknowledged it and its writer has released it.
+// KindSignatureList is the kind in which release 0.8 and earlier signed lists of objects. Those are ignored, and then dropped.
+const KindSignatureList ObjectKind = "signature"
+
+// TombstoneLifetime is how long every region remembers a deletion.
+const TombstoneLifetime = 400 * 24 * time.Hour
+
+// Object is a federation-wide fact that any region may write; the last writer wins by [ObjectVersion]. A deletion is an object with
+// Deleted set, called a tombstone. Nothing else deletes an object.
 type Object struct {
 	ObjectKey
 	Version ObjectVersion   `json:"version"`
 	Spec    json.RawMessage `json:"spec,omitempty"`
 	Deleted bool            `json:"deleted,omitempty"`
-	// Acks names the regions that hold this version; kept for tombstones only.
+	// Acks names the regions that held a tombstone. Only the replay of the logs of release 0.8 and earlier reads it.
 	Acks []string `json:"acks,omitempty"`
 	// Actor made the change, for the audit trail.
 	Actor string `json:"actor"`
+	// Signature is nil for a moment after the write, and while the writer is the only region.
+	Signature *Signature `json:"signature,omitempty"`
+	// Unconfirmed marks a copy from a backup so old that the other regions may have deleted the object, and forgotten that.
+	// Such a copy is in effect only in the restored region, until that has compared it with another region.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+}
+
+// SameWrite reports whether two copies have the same version and content. other may be nil.
+func (o *Object) SameWrite(other *Object) bool {
+	return other != nil && o.Version == other.Version && o.Deleted == other.Deleted && bytes.Equal(o.Spec, other.Spec)
+}
+
+// IsFromOperator reports whether a person wrote this version. What a replica has written, it writes again by itself.
+func (o *Object) IsFromOperator() bool {
+	id, err := identity.ParseIDString(o.Actor)
+	return err != nil || id.Kind != identity.Replica
+}
+
+// Signature proves who wrote a version of an object, even if another region forwards it.
+type Signature struct {
+	// Key is the SubjectPublicKeyInfo of a region's CA.
+	Key   []byte `json:"key"`
+	Value []byte `json:"value"`
+}
+
+// Equal reports whether two signatures are the same. Either may be nil.
+func (s *Signature) Equal(other *Signature) bool {
+	return s == other || s != nil && other != nil && bytes.Equal(s.Value, other.Value) && bytes.Equal(s.Key, other.Key)
 }
 
 // DefaultPolicy is the name of the policy that applies to services without one of their own, and from which

@@ -9,6 +9,7 @@ import (
 // snapshot that is not newer than the known state is ignored, see [Snapshot.Replaces].
 // Services that the snapshot does not change keep their values, and watches do not report them.
 func (c *Catalog) Reset(s Snapshot, now time.Time) error {
+	c.verifyAhead(s.Region, s.Records)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advanceTime(now)
@@ -51,7 +52,7 @@ func (c *Catalog) Reset(s Snapshot, now time.Time) error {
 func (c *Catalog) Repairs() uint64 { return c.repairs.Load() }
 
 // changesAcceptance reports whether a snapshot can change which objects are accepted, even without
-// changing a record. Removals and signatures depend on a region's epoch, and the local region
+// changing a record. Removals depend on a region's epoch, and the local region
 // trusts no other until its own state is known.
 func (c *Catalog) changesAcceptance(s *Snapshot, old *regionState) bool {
 	if old != nil {

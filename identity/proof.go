@@ -26,8 +26,8 @@ const (
 	NextKey Statement = "federator next key v1\x00"
 	// RegionReport is a region's acknowledgement of key rotations.
 	RegionReport Statement = "federator region report v1\x00"
-	// RegionObjects are the federation-wide objects that a region has written.
-	RegionObjects Statement = "federator region objects v1\x00"
+	// ObjectVersion is one version of a federation-wide object.
+	ObjectVersion Statement = "federator object version v1\x00"
 	// WorkloadCall is a workload's request, signed with the key of its certificate.
 	WorkloadCall Statement = "federator workload call v1\x00"
 	// MachineRequest is a machine's request for a certificate, signed with its key on record.

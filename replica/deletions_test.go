@@ -1,18 +1,15 @@
 package replica
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/must"
-	"github.com/federator/federator/test/support/suite"
 )
 
 type simCase struct {
@@ -23,10 +20,8 @@ type simCase struct {
 
 // TestDeletionsAndClocks plays sequences in which a deleted object returned. It reads like TestEmergencyCases.
 // In all of them, watchDeletions fails the test as soon as a replica accepts a deleted version.
-//
-// It is not in CI, because a restore can lose an object, as the changelog's known issues say. That fails about one run in 75.
 func TestDeletionsAndClocks(t *testing.T) {
-	suite.Full.Require(t)
+	t.Parallel()
 	for _, c := range []simCase{
 		{"a region is restored while a third one is down", []int{1, 1, 1}, func(f *simFederation) {
 			f.deleteAfter(f.node(2, 1), f.node(1, 1), func() { f.takeBackup(f.node(2, 1)) })
@@ -123,75 +118,7 @@ func TestWrongClock(t *testing.T) {
 	}
 }
 
-// TestDeletionsAreKept plays the ways in which a tombstone is dropped, or stored again.
-func TestDeletionsAreKept(t *testing.T) {
-	suite.Full.Require(t)
-	for _, c := range []simCase{
-		{"a deletion from before the upgrade outlasts a restore", []int{1, 3, 1}, func(f *simFederation) {
-			upgrade := f.runOlderRelease(f.node(2, 3))
-			f.deleteAfter(f.node(1, 1), f.node(1, 1), func() { f.takeBackup(f.node(1, 1)) })
-			f.requireTombstones(simAdmin.Kind, 1)
-			upgrade()
-			f.requireTombstones(simAdmin.Kind, 1)
-			f.crash(f.node(3, 1))
-			f.restore(f.regions[0], false)
-			f.wait(25 * time.Second)
-			f.requireAdmin(false)
-			for _, n := range f.running() {
-				if protocol := n.region.About().Protocol; protocol >= 20 {
-					f.t.Errorf("%s uses protocol %d, and can no longer be downgraded", n, protocol)
-				}
-			}
-		}},
-		{"a name that was used again before the upgrade stays, and can be deleted", []int{1, 3}, func(f *simFederation) {
-			upgrade := f.runOlderRelease(f.node(2, 3))
-			f.deleteAfter(f.node(1, 1), f.node(1, 1), func() {})
-			f.reuseInNewRegion()
-			upgrade()
-			f.requireAdmin(true)
-			must.OK(f.t, f.deleteAdmin(f.node(1, 1)))
-			f.wait(2 * time.Second)
-			f.requireAdmin(false)
-		}},
-		{"a tombstone that was dropped early is stored again", []int{1, 3}, func(f *simFederation) {
-			writer := f.node(1, 1)
-			f.deleteAfter(writer, writer, func() {})
-			early := *writer.catalog.Object(simAdmin)
-			early.Acks = []string{"released--by--writer"} // the regions then drop it, as 0.6.0 did with every tombstone
-			must.OK(f.t, writer.region.Write(f.t.Context(), &state.MergeObjects{Objects: []catalog.Object{early}}))
-			f.wait(untilDropped + 20*time.Second)
-			f.requireTombstones(simAdmin.Kind, 1)
-			if again := writer.catalog.Object(simAdmin); again == nil || again.Actor == early.Actor || slices.Contains(again.Acks, early.Acks[0]) {
-				f.t.Errorf("got the tombstone %+v, want one that was stored again", again)
-			}
-		}},
-		{"old tombstones are dropped, also in a region that has missed their release", []int{1, 1, 1}, func(f *simFederation) {
-			write := func(first, count int) {
-				merge := &state.MergeObjects{}
-				for i := range count {
-					merge.Objects = append(merge.Objects, catalog.Object{
-						ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: fmt.Sprint("shop/gone-", first+i)},
-						Version:   catalog.ObjectVersion{Generation: 2, HLC: time.Now().UnixNano(), Region: "r1"},
-						Deleted:   true,
-					})
-				}
-				must.OK(f.t, f.node(1, 1).region.Write(f.t.Context(), merge))
-				f.wait(5 * time.Second)
-			}
-			write(0, 1000)
-			f.split(allPackets, 3)
-			write(1000, 10)
-			f.wait(untilDropped)
-			f.heal()
-			f.wait(untilDropped + 20*time.Second)
-			f.requireTombstones(catalog.KindPolicy, 1000)
-		}},
-	} {
-		t.Run(c.name, func(t *testing.T) { simulate(t, c.replicas, c.play) })
-	}
-}
-
-// deleteAfter creates an admin and a maintenance, calls save, and deletes both. It returns when every cleanup has run.
+// deleteAfter creates an admin and a maintenance, calls save, and deletes both.
 func (f *simFederation) deleteAfter(creator, deleter *simNode, save func()) {
 	must.OK(f.t, f.createAdmin(creator))
 	must.OK(f.t, f.startMaintenance(creator, time.Hour))
@@ -199,7 +126,7 @@ func (f *simFederation) deleteAfter(creator, deleter *simNode, save func()) {
 	save()
 	must.OK(f.t, f.deleteAdmin(deleter))
 	must.OK(f.t, f.stopMaintenance(deleter))
-	f.wait(untilDropped)
+	f.wait(untilSettled)
 }
 
 func (f *simFederation) reuseInNewRegion() {
@@ -210,39 +137,12 @@ func (f *simFederation) reuseInNewRegion() {
 	f.requireAdmin(true)
 }
 
-// runOlderRelease stops a replica, and puts it on record as one of release 0.6.0. upgrade starts it again.
-func (f *simFederation) runOlderRelease(n *simNode) (upgrade func()) {
-	record := *n.region.Self()
-	record.MaxProtocol = 19
-	f.crash(n)
-	must.OK(f.t, f.retry(func() error {
-		return n.home.running()[0].region.Write(f.t.Context(), &state.UpdateReplica{Replica: record})
-	}))
-	return func() {
-		f.logf("%s is upgraded", n)
-		f.start(n)
-		f.wait(15 * time.Second)
-	}
-}
-
 func (f *simFederation) requireAdmin(want bool) {
 	f.t.Helper()
 	for _, n := range f.running() {
 		listed := must.Get(n.operatorServer().ListOperators(f.t.Context(), &pb.ListOperatorsRequest{})).GetOperators()
 		if o := n.catalog.Object(simAdmin); (o != nil && !o.Deleted) != want || (len(listed) > 0) != want {
 			f.t.Errorf("%s has the admin %+v, and lists %v; want one: %t", n, o, listed, want)
-		}
-	}
-}
-
-func (f *simFederation) requireTombstones(kind catalog.ObjectKind, want int) {
-	f.t.Helper()
-	for _, n := range f.running() {
-		var stored []*catalog.Object
-		n.region.Read(func(s *state.State) { stored = s.Objects() })
-		stored = slices.DeleteFunc(stored, func(o *catalog.Object) bool { return o.Kind != kind || !o.Deleted })
-		if len(stored) != want {
-			f.t.Errorf("%s stores %d tombstones of the kind %s, want %d", n, len(stored), kind, want)
 		}
 	}
 }

@@ -74,13 +74,13 @@ func drawPlan(seed uint64) (plan emergencyPlan) {
 	}
 	draw := func(class actionClass, millis int) { add(choose(random.Int(), enabled[class]...), millis) }
 
-	// The backups and copies have objects that were deleted so long ago that every cleanup has run.
+	// The backups and copies have objects that every replica knows to be deleted.
 	add("apply", 0)
 	add("create admin", 0)
 	add("start maintenance", 1500)
 	add("save all", 0)
 	add(choose(random.Int(), "delete", "stop maintenance"), 0)
-	add("delete admin", int(untilDropped.Milliseconds()))
+	add("delete admin", int(untilSettled.Milliseconds()))
 	for _, action := range []string{"add machine", "add machine", "hold failback", "start rollout", "start drill"} {
 		if random.IntN(2) == 0 {
 			add(action, 0)

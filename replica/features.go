@@ -103,6 +103,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		deadNodes,
 		r.contentChecks(),
 		(&lostwrites.Tracker{Region: r.region, Members: r.members, Peers: r.peers, Now: r.clock.Now, Started: r.started}).Feature(),
+		feature.Feature{Snapshot: func() feature.Snapshot { return r.objectReconciler().Snapshot() }},
 		feature.Feature{Snapshot: r.certs.Superseded.Snapshot},
 		feature.Feature{Snapshot: func() feature.Snapshot { return &r.probeFault.checks }},
 		xdsclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),

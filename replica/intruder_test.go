@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/authorship"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
@@ -218,20 +218,6 @@ func TestIntruder(t *testing.T) {
 			if err := east.callsAs(t, "ada", west); err != nil {
 				t.Error(err)
 			}
-			south.putObject(t, operatorKey("eve"), "", west) // acknowledged, so that its tombstone can go
-		})
-		t.step("hides-no-deletion", func(t *testbed) {
-			west.putObject(t, operatorKey("bob"), adminRole)
-			west.putObject(t, operatorKey("bob"), "", south)
-			// south forges the acknowledgement of the region "away", which could get the tombstone dropped before that region has it.
-			tombstone := *south.storedObject(operatorKey("bob"))
-			tombstone.Acks = append(slices.Clone(tombstone.Acks), "away")
-			must.Get(south.region.Propose(timeoutContext(t, waitTimeout), south.region.Meta(),
-				&state.MergeObjects{Objects: []catalog.Object{tombstone}}))
-			south.putObject(t, policyKey("behind"), `{}`, west) // once west has this later write, it has seen the forgery
-			if acks := west.storedObject(tombstone.ObjectKey).Acks; slices.Contains(acks, "away") || !slices.Contains(acks, "south") {
-				t.Errorf("expected south to acknowledge for itself only, found %v", acks)
-			}
 		})
 		t.step("adds-no-trust-domain", func(t *testbed) {
 			south.expectForgeryRejected(t, west,
@@ -329,32 +315,20 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 		stolen, _ := east.keystore.Signer()
 		// isAccepted reports whether west accepts the object when a third region forwards it
 		isAccepted := func(o *catalog.Object) bool { return o != nil && west.catalog.Verdict("south", o) == catalog.Counts }
-		// A region's objects are divided into numbered parts, each with its own signature. This is that of part 0.
-		firstSignature := west.catalog.Object(catalog.SignatureKey("east", 0))
+		// Verdict would accept a copy of the version in effect without looking at its signature.
+		firstSignature := must.Get(authorship.Sign(objectAttributedTo("east", policyKey("unseen"), `{}`), stolen))
 		west.rotate(t, "intermediate")
 		awaitRotationsDone(t, west, east)
-		if west.verifier.List().Lists(stolen.KeyID()) || !isAccepted(firstSignature) {
+		if west.verifier.List().Lists(stolen.KeyID()) || !isAccepted(&firstSignature) {
 			t.Fatal("expected the first CA to be gone, and its signature to stay valid")
 		}
 
 		// A thief signs in the name of east, and another region passes that on.
-		forged := objectAttributedTo("east", policyKey("forged"), `{}`)
+		forged := must.Get(authorship.Sign(objectAttributedTo("east", policyKey("forged"), `{}`), stolen))
 		forgeries := []catalog.Object{forged}
-		for part, digests := range catalog.Digests("east", []*catalog.Object{&forged}) {
-			if len(digests) > 0 {
-				o := objectAttributedTo("east", catalog.SignatureKey("east", part), "{}")
-				s := catalog.Signature{
-					Epoch:   1,
-					Digests: digests,
-					Key:     stolen.Certificate.RawSubjectPublicKeyInfo,
-				}
-				s.Value = must.Get(identity.RegionObjects.Sign(s.Message(&o), stolen.Signer()))
-				o.Spec = must.Get(json.Marshal(s))
-				forgeries = append(forgeries, o)
-			}
-		}
 		must.Get(west.region.Propose(timeoutContext(t, waitTimeout), west.region.Meta(), &state.MergeObjects{Objects: forgeries}))
 		west.putObject(t, policyKey("behind"), `{}`, east) // once east has this later write, it has seen the forgeries
+		east.awaitProblemText(t, "no record of writing them: policy/shop/forged")
 		west.changeCA(t, &pb.ChangeCARequest{Action: "taint", Level: "intermediate", Region: "east"})
 		awaitRotationsDone(t, west, east)
 		await.True(t, waitTimeout, "the thief's policy is gone, and that of east is signed again", func() bool {
@@ -362,7 +336,7 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 				t.Fatal("the policy of east was out of force meanwhile")
 			}
 			forgeryIsGone := west.storedObject(forged.ObjectKey) == nil && east.storedObject(forged.ObjectKey) == nil
-			signedAgain := !isAccepted(firstSignature) && isAccepted(west.storedObject(policyKey("genuine")))
+			signedAgain := !isAccepted(&firstSignature) && west.certs.Signers().HaveSigned(west.storedObject(policyKey("genuine")))
 			return forgeryIsGone && signedAgain
 		})
 
@@ -371,7 +345,7 @@ func TestSignatureOutlivesItsCAUntilATaint(t *testing.T) {
 			var adopt []catalog.Object
 			copies := west.members.ObjectsOf("east")
 			// Adoptable returns the copies that west has yet to store in its Raft state.
-			west.region.Read(func(s *state.State) { adopt, _ = s.Adoptable(copies, nil, time.Now()) })
+			west.region.Read(func(s *state.State) { adopt, _ = s.Adoptable(copies, time.Now()) })
 			return len(adopt) == 0
 		})
 		_ = east.stop()
@@ -405,8 +379,8 @@ func TestRestoreRecoversObjectsAndRegionTrust(t *testing.T) {
 		p := newPlace(t, "east", "z")
 		must.Get(Restore(RestoreOptions{Place: p, Archive: bytes.NewReader(backup), Key: recovery.Secret()}))
 		east = start(t, p, noServices)
-		await.True(t, waitTimeout, "it signs in its new epoch", func() bool {
-			return west.catalog.Version("east").Epoch == 2 && west.catalog.Signs("east") // the restore has ended epoch 1
+		await.True(t, waitTimeout, "the restore has ended", func() bool {
+			return west.catalog.Version("east").Epoch == 2 && !east.region.About().ObjectsSuspect // the restore has ended epoch 1
 		})
 		if east.storedObject(policyKey("later")) == nil || east.catalog.Trusts("west") {
 			t.Errorf("expected the later policy, and that west is not trusted; found %v", east.storedObject(policyKey("later")))

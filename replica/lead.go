@@ -64,17 +64,7 @@ func (r *Replica) lead(ctx context.Context) {
 // leaderTasks returns the leader's tasks that belong to no feature. An object is what "federator apply" stores, such as a route.
 // Visiting all objects is expensive, so onChange and OnlyAfterChange skip a task while its inputs stay the same.
 func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInputs) []feature.Task {
-	reconciler := &objects.Reconciler{
-		Members:    r.members,
-		Region:     r.region,
-		Synced:     r.importer.Synced,
-		Distances:  r.reach.RTTs,
-		Signer:     r.certs.UntaintedSigner,
-		Readmitted: r.certs.Superseded.Readmitted,
-		Now:        r.clock.Now,
-		Log:        r.log,
-		Copied:     builtin.Copied(),
-	}
+	reconciler := r.objectReconciler()
 	foreignBundles := &federatedbundles.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
 	machines := &leaserestore.Restorer{Region: r.region, Members: r.members, Peers: r.peers, Probe: r.leases.Probe, Log: r.log}
 	grantLeases := func(ctx context.Context) error { // a lease names the replica that publishes a cluster's services
@@ -89,7 +79,7 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 		{Name: "make every object writable", Every: taskEvery, Do: r.clock.Guard(reconciler.AllowAnyTime)},
 		{Name: "sign the region's objects", Every: objects.SignEvery, Do: reconciler.Sign(revision.current)},
 		{Name: "drop objects that are no longer trusted", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.DropUntrusted},
-		{Name: "drop objects that their writer has lost", Every: taskEvery, Do: onChange(inputs, reconciler.DropForgotten)},
+		{Name: "drop expired tombstones", Every: objects.ExpireEvery, Do: r.clock.Guard(reconciler.Expire)},
 		{Name: "publish the latencies to other regions", Every: objects.DistancesEvery, Do: reconciler.PublishDistances()},
 		{Name: "delete the latencies of removed regions", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.ForgetDistances},
 		{Name: "refresh the bundles of other trust domains", Every: taskEvery, Do: onChange(inputs, foreignBundles.Refresh)},
@@ -101,5 +91,19 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 		{Name: "reconcile the gossip keys", Every: keyringEvery, Do: r.rotator.KeepKeyring},
 		{Name: "rotate the certificate authorities", Every: rotator.Tick, Do: r.rotator.Lead()},
 		{Name: "find the authority region", Every: askTrustEvery, Do: r.rotator.FindAuthority},
+	}
+}
+
+func (r *Replica) objectReconciler() *objects.Reconciler {
+	return &objects.Reconciler{
+		Members:   r.members,
+		Region:    r.region,
+		Synced:    r.importer.Synced,
+		Distances: r.reach.RTTs,
+		Signer:    r.certs.UntaintedSigner,
+		Signers:   r.certs.Signers,
+		Now:       r.clock.Now,
+		Log:       r.log,
+		Copied:    builtin.Copied(),
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/datadir"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -127,6 +128,9 @@ type RestoreOptions struct {
 	// Runs is called for each replica of the region that is still running. Such a replica must be stopped, or
 	// two copies of the region exist. If Runs is nil, no replica is contacted.
 	Runs func(catalog.Replica)
+	// Unconfirmed is called with the objects of a backup that is older than the deletions which the other regions remember; see
+	// [catalog.Object.Unconfirmed]. It may be nil.
+	Unconfirmed func([]*catalog.Object)
 
 	network sockets.Network // nil, except for tests in virtual time
 }
@@ -153,7 +157,7 @@ func Restore(o RestoreOptions) (catalog.Replica, error) {
 	case errors.Is(err, datadir.ErrNotFounded): // the directory holds no replica
 		replica, err = o.restoreToEmpty(head, archive)
 	case err == nil:
-		replica, err = info.Replica, restoreInPlace(dir, info.Replica, head, archive, o.Key)
+		replica, err = info.Replica, o.restoreInPlace(dir, info.Replica, head, archive)
 	}
 	if err == nil && o.Runs != nil {
 		reportRunning(sockets.With(context.Background(), o.network), dir, head, o.Runs)
@@ -162,7 +166,7 @@ func Restore(o RestoreOptions) (catalog.Replica, error) {
 }
 
 // restoreInPlace restores into a data directory that kept its identity.
-func restoreInPlace(dir datadir.Dir, replica catalog.Replica, head backupHeader, archive io.Reader, key string) error {
+func (o *RestoreOptions) restoreInPlace(dir datadir.Dir, replica catalog.Replica, head backupHeader, archive io.Reader) error {
 	lock, err := dir.Lock()
 	if err != nil {
 		return err
@@ -176,7 +180,7 @@ func restoreInPlace(dir datadir.Dir, replica catalog.Replica, head backupHeader,
 		return err
 	}
 	return dir.Restoring(func() error {
-		if err := restoreState(dir, replica, head, archive, cmp.Or(key, own.Seal.Secret())); err != nil {
+		if err := o.restoreState(dir, replica, head, archive, cmp.Or(o.Key, own.Seal.Secret())); err != nil {
 			return err
 		}
 		// Otherwise the first start would mistake the new, empty log for a lost one.
@@ -235,7 +239,7 @@ func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 	}
 }
 
-func restoreState(dir datadir.Dir, replica catalog.Replica, head backupHeader, archive io.Reader, key string) error {
+func (o *RestoreOptions) restoreState(dir datadir.Dir, replica catalog.Replica, head backupHeader, archive io.Reader, key string) error {
 	if head.Region != replica.Region {
 		return fmt.Errorf("the backup is of region %s, the replica of %s; restore it on a replica of %s", head.Region, replica.Region, head.Region)
 	}
@@ -246,9 +250,27 @@ func restoreState(dir datadir.Dir, replica catalog.Replica, head backupHeader, a
 	if err := os.MkdirAll(dir.Raft(), 0o700); err != nil {
 		return err
 	}
-	options := state.OfflineOptions{RaftID: replica.RaftID(), Replica: &replica, Note: offlineAuditEntry("restore", replica)}
-	_, err = state.Restore(dir.Raft(), plain, options)
+	manifest, err := state.Restore(dir.Raft(), plain, state.OfflineOptions{
+		RaftID:           replica.RaftID(),
+		Replica:          &replica,
+		MayLackDeletions: head.mayLackDeletions(o.Now()),
+		Note:             offlineAuditEntry("restore", replica),
+	})
+	if err == nil && len(manifest.Unconfirmed) > 0 && o.Unconfirmed != nil {
+		o.Unconfirmed(manifest.Unconfirmed)
+	}
 	return err
+}
+
+// mayLackDeletions reports whether the other regions may have dropped a tombstone that the backup lacks: because it has expired, or
+// because release 0.8 or earlier was running. The margin allows for a region that was cut off when it was backed up.
+func (h *backupHeader) mayLackDeletions(now time.Time) bool {
+	const margin = 35 * 24 * time.Hour
+	hadOtherRegions := slices.ContainsFunc(h.Seeds, func(r catalog.Replica) bool { return r.Region != h.Region })
+	ranEarlierRelease := slices.ContainsFunc(h.Seeds, func(r catalog.Replica) bool {
+		return r.MaxProtocol > 0 && r.MaxProtocol < raftprotocol.SignedVersions
+	})
+	return hadOtherRegions && (ranEarlierRelease || now.Sub(h.Taken) > catalog.TombstoneLifetime-margin)
 }
 
 // restoreToEmpty restores into an empty data directory. The CA in the backup signs the new replica's certificate.
@@ -292,7 +314,7 @@ func (o *RestoreOptions) restoreToEmpty(head backupHeader, archive io.Reader) (c
 	}
 	info := datadir.ReplicaInfo{Format: datadir.Format, TrustDomain: head.TrustDomain, Authority: head.Authority, Replica: replica, Seeds: head.Seeds}
 	return replica, dir.Restoring(func() error {
-		if err := restoreState(dir, replica, head, archive, o.Key); err != nil {
+		if err := o.restoreState(dir, replica, head, archive, o.Key); err != nil {
 			return err
 		}
 		// Settle writes the replica's files. It needs no separate gossip keys (nil), because secrets has them.

@@ -18,8 +18,8 @@ import (
 
 // This file has the operators and maintenances of a simFederation, and the invariant that a deleted object stays deleted.
 
-// untilDropped is longer than any release keeps a tombstone that it is going to drop.
-const untilDropped = 70 * time.Second
+// untilSettled is how long all replicas take to store a deletion, and settleDeletions to note that.
+const untilSettled = 7 * time.Second
 
 var (
 	simAdmin       = catalog.ObjectKey{Kind: catalog.KindOperator, Name: "ann"}

@@ -7,7 +7,7 @@
 package raftprotocol
 
 // The protocols, with what each added. Release 0.1 has those up to 4, 0.2 up to 8, 0.3 up to 10, 0.4 up to 14, 0.5 up to 17,
-// 0.6 up to 19, 0.7 up to 20, and 0.8 up to 22. A field of an object names its protocol in a tag, such as protocol:"17".
+// 0.6 up to 19, 0.7 up to 20, 0.8 up to 22, and 0.9 up to 23. A field of an object names its protocol in a tag, such as protocol:"17".
 const (
 	// First is that of a new region.
 	First = 1
@@ -58,7 +58,10 @@ const (
 	SafeDefaults = 21
 	// KeptConnections added closeConnections, ignoreCallers and balancing lanes. From it on, a kept name may be held.
 	KeptConnections = 22
+	// SignedVersions added the signature of each version of an object, the expiry of tombstones, unconfirmed objects of old backups,
+	// and the history of applied services. A region uses it as soon as every replica of the federation supports it.
+	SignedVersions = 23
 
 	// Newest is the highest protocol that this build understands.
-	Newest = KeptConnections
+	Newest = SignedVersions
 )

@@ -26,7 +26,7 @@ const (
 	// stay below the 1,048,576 records of one region's stream.
 	MaxServices  = 250_000
 	MaxEndpoints = 1_200_000
-	// MaxObjects is below the 45,000 objects that one region can sign.
+	// MaxObjects counts routes and policies, without deleted ones.
 	MaxObjects = 40_000
 	// maxObjectCopies limits the objects of a large federation, because a replica holds each region's copy.
 	maxObjectCopies = 500_000

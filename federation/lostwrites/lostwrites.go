@@ -24,7 +24,6 @@ import (
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/writespb"
 	"github.com/federator/federator/peering/membership"
 )
@@ -86,22 +85,29 @@ func (t *Tracker) Feature() feature.Feature {
 	}
 }
 
-// wasEdited reports whether the region of s had received version w when it wrote the next generation of that object.
+// wasEdited reports whether the history of s shows that a region had version w when it wrote a later one. That is the region of s, or
+// the writer of w. A restored writer has forgotten its own edits, and has only the word of others or the version that it took back.
 func wasEdited(s *state.State, w write) bool {
 	history := s.History(w.ObjectKey)
 	i := slices.IndexFunc(history, func(o state.Overwritten) bool { return o.Object.Version == w.ObjectVersion && !o.Conflict })
 	if i < 0 {
 		return false
 	}
-	replacedAt := history[i].At.UnixNano()
+	self, replacedAt := s.About().Region, history[i].At.UnixNano()
 	if current := s.Object(w.ObjectKey); current != nil {
 		history = append(history, state.Overwritten{Object: *current})
 	}
+	// Compare the times too: after a rollback of the region's data, a higher generation can predate w. An edit of a version
+	// from a wrong clock predates it too, but has the time of the command that replaced it.
+	follows := func(next catalog.ObjectVersion) bool {
+		return next.Generation > w.Generation && (next.HLC > w.HLC || next.HLC == replacedAt)
+	}
+	if w.Region == self && i+1 < len(history) && history[i+1].Object.Version.Region == self && follows(history[i+1].Object.Version) {
+		return true
+	}
 	return slices.ContainsFunc(history, func(o state.Overwritten) bool {
-		// Compare the times too: after a rollback of the region's data, a higher generation can predate w. An edit of a version
-		// from a wrong clock predates it too, but has the time of the command that replaced it.
 		next := o.Object.Version
-		return next.Region == s.About().Region && next.Generation == w.Generation+1 && (next.HLC > w.HLC || next.HLC == replacedAt)
+		return (next.Region == self || next.Region == w.Region) && next.Generation == w.Generation+1 && follows(next)
 	})
 }
 
@@ -113,7 +119,7 @@ func isForgotten(s *state.State, w write) bool {
 }
 
 // replacedWrites returns the region's writes that were replaced since a time, unless it edited them itself. It leaves out those
-// that made no difference, and signatures and other writes of replicas, which write again by themselves.
+// that made no difference, and the writes of replicas, which write again by themselves.
 func replacedWrites(s *state.State, since time.Time) (replaced []replacedWrite) {
 	self := s.About().Region
 	for _, current := range s.Objects() {
@@ -123,17 +129,12 @@ func replacedWrites(s *state.State, since time.Time) (replaced []replacedWrite) 
 				continue
 			}
 			same := old.Object.Deleted == current.Deleted && bytes.Equal(old.Object.Spec, current.Spec)
-			if !same && old.Object.Kind != catalog.KindSignature && !isReplica(old.Object.Actor) {
+			if !same && old.Object.IsFromOperator() {
 				replaced = append(replaced, r)
 			}
 		}
 	}
 	return replaced
-}
-
-func isReplica(actor string) bool {
-	id, err := identity.ParseIDString(actor)
-	return err == nil && id.Kind == identity.Replica
 }
 
 // judge runs on the leader. It records each replaced write as lost, unless some region knowingly wrote on top of it.

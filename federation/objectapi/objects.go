@@ -125,7 +125,7 @@ func (s *Store) Adopt(ctx context.Context, key catalog.ObjectKey) error {
 	if unseen == held {
 		return nil
 	}
-	result, err := s.Propose(ctx, &state.MergeObjects{Objects: []catalog.Object{*unseen}})
+	result, err := s.Propose(ctx, state.AdoptBeforeWrite(unseen))
 	if err != nil {
 		return err
 	}

@@ -24,8 +24,10 @@ func (d *Reconciler) PublishDistances() func(context.Context) error {
 			return nil
 		}
 		key := catalog.ObjectKey{Kind: catalog.KindDistances, Name: about.Region}
-		next, due := d.latenciesDue(&filter, d.publishedDistances(key))
-		if due {
+		published, exists := d.publishedDistances(key)
+		next, due := d.latenciesDue(&filter, published)
+		// Even without a measurement, the object shows that the region signs; see [catalog.Catalog.Signs].
+		if due || !exists && len(d.Members.Others()) > 0 {
 			spec, err := json.Marshal(distancesSpec(next))
 			if err != nil {
 				return err
@@ -47,13 +49,13 @@ func distancesSpec(rtt map[string]time.Duration) catalog.Distances {
 	return d
 }
 
-func (d *Reconciler) publishedDistances(key catalog.ObjectKey) (out map[string]time.Duration) {
+func (d *Reconciler) publishedDistances(key catalog.ObjectKey) (out map[string]time.Duration, exists bool) {
 	d.Region.Read(func(s *state.State) {
-		if o := s.Object(key); o != nil {
-			out = o.Distances()
+		if o := s.Object(key); o != nil && !o.Deleted {
+			out, exists = o.Distances(), true
 		}
 	})
-	return out
+	return out, exists
 }
 
 // ForgetDistances deletes the latencies that removed regions published. It acts only in the authority region.

@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -10,8 +9,8 @@ import (
 
 // Every region's latencies have an entry for every other region. If every region relayed all of them, a
 // replica would hold n³ entries for n regions, and receive them again whenever a region joins. A
-// large federation therefore sends latencies only on their writer's own stream, where they need no
-// signature, and uses the measurement of a new region for both directions.
+// large federation therefore sends latencies only on their writer's own stream, and uses
+// the measurement of a new region for both directions.
 
 // smallFederation is the largest number of regions that treats latencies like any other object.
 const smallFederation = 8
@@ -23,32 +22,6 @@ const newRegionDelay = 30 * time.Second
 func (d *Reconciler) isLarge() bool { return len(d.Members.Regions()) > smallFederation }
 
 func isLatencies(o *catalog.Object) bool { return o.Kind == catalog.KindDistances && !o.Deleted }
-
-// worthAdopting reduces the copies that would change the region's state to those that it has to store. It
-// keeps one copy of each version, except of tombstones, whose copies have different acknowledgements.
-func (d *Reconciler) worthAdopting(copies []catalog.Object) []catalog.Object {
-	type version struct {
-		catalog.ObjectKey
-		catalog.ObjectVersion
-	}
-	large := d.isLarge()
-	seen := map[version]bool{}
-	return slices.DeleteFunc(copies, func(o catalog.Object) bool {
-		v := version{o.ObjectKey, o.Version}
-		repeated := seen[v] && !o.Deleted
-		seen[v] = true
-		notRelayed := large && isLatencies(&o) && o.Version.Region != d.Members.Self.Region
-		return repeated || notRelayed
-	})
-}
-
-// worthSigning returns the objects that other regions relay.
-func (d *Reconciler) worthSigning(objects []*catalog.Object) []*catalog.Object {
-	if !d.isLarge() {
-		return objects
-	}
-	return slices.DeleteFunc(objects, isLatencies)
-}
 
 // latenciesDue returns the latencies to publish, given the published ones, and whether to publish them now.
 func (d *Reconciler) latenciesDue(filter *reachability.DistanceFilter, published map[string]time.Duration) (map[string]time.Duration, bool) {

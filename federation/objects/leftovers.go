@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/federator/federator/catalog"
@@ -61,18 +62,20 @@ func specOf[T any](o *catalog.Object) (spec T) {
 
 // DeleteLeftovers deletes the objects that one of the selectors matches, whichever region wrote them.
 func DeleteLeftovers(ctx context.Context, region *consensus.Region, view *catalog.Catalog, meta state.Meta, selectors ...Leftover) error {
-	var known []*catalog.Object
-	region.Read(func(s *state.State) { known = s.Objects() }) // the catalog may lack the region's last writes
-	var all []catalog.Object
-	for _, o := range append(known, view.Objects()...) {
-		all = append(all, *o)
+	newest := map[catalog.ObjectKey]*catalog.Object{}
+	var stored []*catalog.Object
+	region.Read(func(s *state.State) { stored = s.Objects() }) // the catalog may lack the region's last writes
+	for _, o := range append(stored, view.Objects()...) {
+		if known := newest[o.ObjectKey]; known == nil || o.Version.Compare(known.Version) > 0 {
+			newest[o.ObjectKey] = o
+		}
 	}
-	for _, o := range newestObjects(all) {
-		if o.Deleted || !slices.ContainsFunc(selectors, func(matches Leftover) bool { return matches(&o) }) {
+	for _, o := range slices.SortedFunc(maps.Values(newest), catalog.CompareObjects) {
+		if o.Deleted || !slices.ContainsFunc(selectors, func(matches Leftover) bool { return matches(o) }) {
 			continue
 		}
 		// The deletion must outrank the version in effect, which this region may not have stored yet.
-		_, err := region.Propose(ctx, meta, &state.MergeObjects{Objects: []catalog.Object{o}})
+		_, err := region.Propose(ctx, meta, state.AdoptBeforeWrite(o))
 		if err == nil {
 			_, err = region.Propose(ctx, meta, &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true})
 		}

@@ -9,11 +9,11 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/raftprotocol"
+	"github.com/federator/federator/federation/authorship"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
@@ -29,16 +29,19 @@ type Reconciler struct {
 	Distances func() map[string]time.Duration // returns the measured round-trip times to the other regions
 	// Signer returns the region's CA, if it is unsealed here and not tainted.
 	Signer func() (*identity.Intermediate, bool)
-	// Readmitted returns when a takeover overruled the removal of a region, or zero.
-	Readmitted func(region string) time.Time
+	// Signers returns the keys that may sign objects.
+	Signers func() *authorship.Verifier
 	// Now is the clock that dates Raft commands.
 	Now func() time.Time
 	Log *slog.Logger
 	// Copied has the kinds of objects that are copied from Kubernetes clusters. Their names begin with the cluster.
 	Copied map[catalog.ObjectKind]string
+}
 
-	// complete is the last epoch in which Adopt found none of this region's objects missing, as some are after a restore.
-	complete atomic.Uint64
+// hasSignedVersions reports whether the region may store signatures and drop expired tombstones. Either ends downgrades, so it waits
+// until every region has been upgraded.
+func (d *Reconciler) hasSignedVersions() bool {
+	return d.Members.MayUse(raftprotocol.SignedVersions, d.Region.About().Protocol)
 }
 
 // RetirePolicies deletes this region's policies, routes and grants of removed clusters. In the authority

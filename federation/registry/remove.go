@@ -49,12 +49,15 @@ func (a *Registry) Remove(ctx context.Context, region, actor, origin string, for
 			return nil, err
 		}
 	}
+	epoch := a.Members.Catalog.Version(region).Epoch
 	if a.IsOurs() {
-		return a.removeHere(ctx, region, meta)
+		return a.removeHere(ctx, region, epoch, meta)
 	}
 	const timeout = silenceWait + voteTimeout + time.Second // RemoveFor waits for the region to stop answering, and then for the votes
 	answer, err := Ask(ctx, a, timeout, func(ctx context.Context, c *grpc.ClientConn) (*pb.RemoveRegionResponse, error) {
-		return pb.NewFederationClient(c).RemoveRegion(ctx, &pb.RemoveRegionRequest{Region: region, Actor: actor, Origin: origin, Force: force})
+		return pb.NewFederationClient(c).RemoveRegion(ctx, &pb.RemoveRegionRequest{
+			Region: region, Epoch: epoch, Actor: actor, Origin: origin, Force: force,
+		})
 	})
 	if refusal, ok := errors.AsType[statusError](err); ok && rpc.Reason(refusal) == notAgreed {
 		return nil, refusal // without Ask's remark that the replica does not answer
@@ -70,7 +73,7 @@ func (a *Registry) RemoveFor(ctx context.Context, id identity.ID, req *pb.Remove
 	if !req.GetForce() && !becomesTrue(ctx, func() bool { return !a.Answers(req.GetRegion()) }) {
 		return nil, rpc.Error(codes.FailedPrecondition, "STILL_ANSWERS", errAnswers(req.GetRegion()).Error())
 	}
-	record, err := a.removeHere(ctx, req.GetRegion(), state.Meta{Actor: OnBehalf(id, req.GetActor()), From: req.GetOrigin()})
+	record, err := a.removeHere(ctx, req.GetRegion(), req.GetEpoch(), state.Meta{Actor: OnBehalf(id, req.GetActor()), From: req.GetOrigin()})
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +84,8 @@ func errAnswers(region string) error {
 	return fmt.Errorf("the replicas of region %s still answer: stop them and wait ten seconds, or confirm with --force in most of the other regions; a removed region can come back only by joining again", region)
 }
 
-func (a *Registry) removeHere(ctx context.Context, region string, meta state.Meta) (*catalog.Region, error) {
+// removeHere removes a region. heldEpoch is that of the region's data at the replica that was asked, or 0.
+func (a *Registry) removeHere(ctx context.Context, region string, heldEpoch uint64, meta state.Meta) (*catalog.Region, error) {
 	if err := a.Region.CatchUp(ctx); err != nil {
 		return nil, err
 	}
@@ -92,9 +96,12 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 	var removal state.Command = &state.RemoveRegion{Region: region}
 	target := a.Region.Record(region)
 	if target == nil {
-		if target = a.unregisteredRecord(region); target == nil {
+		if heldEpoch == 0 || heldEpoch >= state.MaxEpoch {
 			return nil, state.FromCode(state.ErrNotFound.Code, fmt.Sprintf("region %.64q is not registered", region))
 		}
+		// The region's admission was lost in a takeover or a restore, and so was the key of its founder. The other regions keep its
+		// data until the registry says that it was removed.
+		target = &catalog.Region{Name: region, Epoch: heldEpoch, Founder: identity.KeyID{}.String()}
 		removal = &state.RegisterRegion{Region: region, Founder: target.Founder, Epoch: target.Epoch, Removed: true}
 	}
 	if !target.Removed && !target.Authority { // Raft ignores a repeated removal and refuses the authority's, so those need no vote
@@ -117,22 +124,6 @@ func (a *Registry) removeHere(ctx context.Context, region string, meta state.Met
 	}
 	// Only now, because the end of its evacuation must not send traffic to a region that is still a member.
 	return record, objects.DeleteLeftovers(ctx, a.Region, a.Members.Catalog, meta, objects.OfRegion(target))
-}
-
-// unregisteredRecord describes a region whose admission was lost in a takeover or a restore, from the signatures that the other
-// regions still forward. It returns nil if there are none. Those regions keep its data until the registry says that it was removed.
-func (a *Registry) unregisteredRecord(region string) (record *catalog.Region) {
-	for _, o := range a.Members.ForeignObjects() {
-		var signature catalog.Signature
-		if o.Kind != catalog.KindSignature || o.Version.Region != region || json.Unmarshal(o.Spec, &signature) != nil {
-			continue
-		}
-		validEpoch := signature.Epoch > 0 && signature.Epoch < state.MaxEpoch
-		if validEpoch && (record == nil || signature.Epoch > record.Epoch) {
-			record = &catalog.Region{Name: region, Epoch: signature.Epoch, Founder: identity.SPKIKeyID(signature.Key).String()}
-		}
-	}
-	return record
 }
 
 // collectVotes asks the other regions, and returns as soon as most of them agree.

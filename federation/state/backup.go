@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/brief"
 )
 
@@ -26,6 +27,8 @@ type Manifest struct {
 	// Index is the Raft log index at which the backup was taken.
 	Index uint64    `json:"index"`
 	Taken time.Time `json:"taken"`
+	// Unconfirmed are the objects that [Restore] has marked as such. It is not stored.
+	Unconfirmed []*catalog.Object `json:"-"`
 }
 
 func writeBackup(w io.Writer, s *State, now time.Time) (Manifest, error) {
@@ -86,9 +89,9 @@ type OfflineOptions struct {
 	// Replica is the record of a replica that is not registered in the state, as when a region
 	// is restored on a new machine. Optional.
 	Replica *catalog.Replica
-	// DropObjects discards the last-writer-wins objects, so that they are fetched again from
-	// the other regions. Otherwise they are kept and marked suspect.
-	DropObjects bool
+	// MayLackDeletions says that the other regions may have forgotten deletions that the backup lacks. [Restore] then marks its
+	// objects as unconfirmed.
+	MayLackDeletions bool
 	// Note is the entry for the audit log. Its Seq is set automatically.
 	Note AuditEntry
 }
@@ -107,11 +110,30 @@ func Restore(dir string, archive io.Reader, opts OfflineOptions) (Manifest, erro
 	if err := s.resetForNewEpoch(opts); err != nil {
 		return m, err
 	}
+	if opts.MayLackDeletions {
+		m.Unconfirmed = s.markUnconfirmed()
+	}
 	s.applied = restoredIndex // the log starts over
 	if err := writeFirstSnapshot(dir, s, opts.RaftID); err != nil {
 		return m, fmt.Errorf("restore region %s into %s: %w", m.Region, dir, err)
 	}
 	return m, nil
+}
+
+// markUnconfirmed marks the objects that may have been deleted since the backup, and returns them. It leaves out those that
+// only take access away, which must stay in effect.
+func (s *State) markUnconfirmed() (marked []*catalog.Object) {
+	for _, o := range s.Objects() {
+		if o.Deleted || slices.Contains([]catalog.ObjectKind{catalog.KindRegionTrust, catalog.KindProvenance, catalog.KindDeparture}, o.Kind) {
+			continue
+		}
+		unconfirmed := *o
+		unconfirmed.Unconfirmed = true
+		s.store(catalog.Record{Object: &unconfirmed})
+		marked = append(marked, &unconfirmed)
+	}
+	s.about.Protocol = max(s.about.Protocol, raftprotocol.SignedVersions)
+	return marked
 }
 
 func requireNoState(dir string) error {
@@ -131,8 +153,8 @@ func requireNoState(dir string) error {
 // The state may be older than what the region has already published, and a version must never stand for two different states.
 // Continuing in the old epoch would reuse sequence numbers, and other regions would ignore the new deltas as already applied. So
 // the region publishes nothing until it has a new epoch, and no stream can resume from its old deltas. Tokens are dropped because
-// they may have been redeemed since the state was saved, and health leases because their owners may no longer be members. Objects
-// are marked as suspect, so that one which was deleted in the meantime does not spread again.
+// they may have been redeemed since the state was saved, and health leases because their owners may no longer be members. The
+// objects are suspect until the other regions have answered, because the region may have forgotten how it voted.
 func (s *State) resetForNewEpoch(opts OfflineOptions) error {
 	if opts.Replica != nil {
 		replica := *opts.Replica
@@ -163,11 +185,6 @@ func (s *State) resetForNewEpoch(opts OfflineOptions) error {
 	}
 	s.noteOffline(opts.Note)
 	clear(s.tokens)
-	if opts.DropObjects {
-		delete(s.records, catalog.RecordObject)
-		clear(s.tombstones)
-		clear(s.allAckedAt)
-	}
 	s.about.NeedsEpoch, s.about.ObjectsSuspect = true, true
 	s.ring, s.ringSize = nil, 0 // drop the recent deltas, from which streams resume
 	return nil

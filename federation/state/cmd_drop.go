@@ -4,12 +4,18 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
-// DropObjects discards versions of objects that came from a region whose writes this region no longer accepts. Unlike a
-// deletion, it leaves no tombstone for other regions to copy, and any version of the object may be stored afterwards.
+// DropObjects discards versions of objects, by default because they came from a region whose writes this region no longer accepts.
+// Unlike a deletion, it leaves no tombstone for other regions to copy, and any version of the object may be stored afterwards.
 type DropObjects struct {
 	Objects []HeldObject `json:"objects"`
+	// Expired drops old tombstones, without an audit entry. The next write of such a name still outranks the tombstone, which
+	// other regions may keep a little longer.
+	Expired bool `json:"expired,omitempty"`
+	// Undecided moves unconfirmed objects into their history; see [catalog.Object.Unconfirmed].
+	Undecided bool `json:"undecided,omitempty"`
 }
 
 // HeldObject identifies the version of an object to drop. If the region stores another version by now, that one is kept.
@@ -20,7 +26,17 @@ type HeldObject struct {
 
 func (*DropObjects) kind() Type { return TypeDropObjects }
 
+func (d *DropObjects) requiredProtocol() int {
+	if d.Expired || d.Undecided {
+		return raftprotocol.SignedVersions
+	}
+	return raftprotocol.RegionTrust
+}
+
 func (d *DropObjects) audit() (target, detail string) {
+	if d.Expired {
+		return "", ""
+	}
 	names := make([]string, len(d.Objects))
 	for i, o := range d.Objects {
 		names[i] = o.ObjectKey.String() + " of " + o.Version.Region
@@ -37,27 +53,22 @@ func (d *DropObjects) validate() error {
 
 func (d *DropObjects) apply(c *change) (any, error) {
 	for _, o := range d.Objects {
-		if stored := c.Object(o.ObjectKey); stored != nil && stored.Version == o.Version {
-			c.drop(objectKey(o.ObjectKey))
-			c.onCommit(func() {
-				delete(c.allAckedAt, o.ObjectKey)
-				delete(c.history, o.ObjectKey)
-			})
+		stored := c.Object(o.ObjectKey)
+		if stored == nil || stored.Version != o.Version {
+			continue
 		}
+		c.drop(objectKey(o.ObjectKey))
+		c.onCommit(func() {
+			delete(c.allAckedAt, o.ObjectKey)
+			if d.Undecided {
+				c.addToHistory(*stored, false)
+				return
+			}
+			delete(c.history, o.ObjectKey)
+			if d.Expired && stored.Deleted {
+				c.droppedTombstones.put(o.ObjectKey, o.Version)
+			}
+		})
 	}
 	return nil, nil
-}
-
-// HasDropped reports whether o is a tombstone that the region does not store, because it has dropped that one or a newer one.
-func (s *State) HasDropped(o catalog.Object) bool {
-	return o.Deleted && s.Object(o.ObjectKey) == nil && s.tombstoneDropped(o)
-}
-
-// HasTombstone reports whether the region has this exact tombstone, or had it until all regions had acknowledged it.
-func (s *State) HasTombstone(o catalog.Object) bool {
-	if stored := s.Object(o.ObjectKey); stored != nil {
-		return o.Deleted && stored.Deleted && stored.Version == o.Version
-	}
-	deletion, ok := s.droppedTombstones.get(o.ObjectKey)
-	return o.Deleted && ok && deletion == o.Version
 }

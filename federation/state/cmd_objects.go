@@ -18,10 +18,6 @@ import (
 // MaxObjects bounds the objects in one [MergeObjects] command.
 const MaxObjects = 10_000
 
-// tombstoneGrace is how long a fully acknowledged tombstone stays published, so that every
-// region learns that all have acknowledged it.
-const tombstoneGrace = time.Minute
-
 // Overwritten is a version of an object that lost, or was replaced.
 type Overwritten struct {
 	Object catalog.Object `json:"object"`
@@ -44,6 +40,17 @@ func (s *State) Conflicts() map[catalog.ObjectKey][]Overwritten {
 		}
 	}
 	return out
+}
+
+// Undecided returns the objects that only an old backup had, and that nobody has written since; see [DropObjects.Undecided].
+func (s *State) Undecided() (all []Overwritten) {
+	for key, versions := range s.history {
+		if last := versions[len(versions)-1]; last.Object.Unconfirmed && s.Object(key) == nil {
+			all = append(all, last)
+		}
+	}
+	slices.SortFunc(all, func(a, b Overwritten) int { return catalog.CompareObjects(&a.Object, &b.Object) })
+	return all
 }
 
 // PutObject is an operator's write of an object in this region. Its result is the new [catalog.ObjectVersion], whose generation
@@ -98,7 +105,7 @@ func (p *PutObject) apply(c *change) (any, error) {
 		ObjectKey: p.ObjectKey, Spec: p.Spec, Deleted: p.Deleted, Actor: c.meta.Actor,
 		Version: catalog.ObjectVersion{Generation: current.Generation + 1, HLC: hlc, Region: c.about.Region},
 	}
-	if next.Deleted {
+	if next.Deleted && c.about.Protocol < raftprotocol.SignedVersions {
 		next.Acks = []string{c.about.Region}
 	}
 	c.replaceObject(old, next, false)
@@ -109,17 +116,22 @@ func (p *PutObject) apply(c *change) (any, error) {
 // [MergeReport]. [State.Adoptable] selects the objects that are worth proposing.
 type MergeObjects struct {
 	Objects []catalog.Object `json:"objects,omitempty"`
-	// Regions are the acknowledgements that a tombstone needs to be dropped: those of all registered regions, and usually its
-	// writer's release too; see package objects. If the list is empty, no tombstone is dropped.
+	// Regions and Replace are only in the logs of release 0.8 and earlier; see tombstones.go.
 	Regions []string `json:"regions,omitempty"`
-	// Replace drops every object that is not listed. It is used to fetch the objects again after a restore.
-	Replace bool `json:"replace,omitempty"`
-	// Trusted keeps the objects and clears their suspect mark. It is used after restoring the
-	// only region, when no newer versions can exist.
+	Replace bool     `json:"replace,omitempty"`
+	// Trusted clears [About.ObjectsSuspect].
 	Trusted bool `json:"trusted,omitempty"`
 	// Protocol, if set, is put in force together with the adoption; see [State.ProtocolDue]. It is
 	// logged as the version of the envelope.
 	Protocol int `json:"-"`
+}
+
+// AdoptBeforeWrite returns the command that stores another region's version of an object, so that the next write outranks it. It
+// leaves out the signature, which the region may not be able to store yet.
+func AdoptBeforeWrite(o *catalog.Object) *MergeObjects {
+	unsigned := *o
+	unsigned.Signature = nil
+	return &MergeObjects{Objects: []catalog.Object{unsigned}}
 }
 
 // MergeReport is the result of [MergeObjects].
@@ -191,21 +203,10 @@ func (m *MergeObjects) apply(c *change) (any, error) {
 			report.Adopted = append(report.Adopted, o.ObjectKey)
 		}
 	}
-	report.Dropped = c.dropTombstones(m.Regions)
+	if len(m.Regions) > 0 {
+		report.Dropped = c.dropTombstones(m.Regions)
+	}
 	return report, nil
-}
-
-func (c *change) keepOnly(listed []catalog.Object) {
-	keys := make(map[catalog.ObjectKey]bool, len(listed))
-	for _, o := range listed {
-		keys[o.ObjectKey] = true
-	}
-	for _, o := range c.Objects() {
-		if !keys[o.ObjectKey] {
-			c.drop(objectKey(o.ObjectKey))
-			c.onCommit(func() { delete(c.allAckedAt, o.ObjectKey) })
-		}
-	}
 }
 
 // adopt merges one object of another region and reports whether that changed anything.
@@ -214,7 +215,7 @@ func (c *change) adopt(o catalog.Object, regions []string) bool {
 	if r, ok := c.get(objectKey(o.ObjectKey)); ok {
 		old = r.Object
 	}
-	next, changed := mergeVersion(old, o, c.about.Region, regions, c.tombstoneDropped(o))
+	next, changed := c.mergeVersion(old, o, regions)
 	switch {
 	case changed:
 		isConcurrent := old != nil && old.Version.Generation == o.Version.Generation
@@ -232,14 +233,7 @@ func (s *State) tombstoneDropped(o catalog.Object) bool {
 }
 
 // mergeVersion returns the version that the region holds after seeing o, and whether it differs from old, which may be nil.
-//
-// A deletion must not be undone by an older copy, and its tombstone must not stay forever. Each region therefore adds its
-// acknowledgement to a tombstone, and drops it some time after all regions have done so. The regions do not drop it at the same
-// moment. A fully acknowledged tombstone is not adopted again, or the regions would pass it back and forth indefinitely. If the
-// sender still lacks some acknowledgements, the tombstone is published once more with all of them, because the sender could
-// otherwise never drop it.
-func mergeVersion(old *catalog.Object, o catalog.Object, self string, regions []string, tombstoneDropped bool) (catalog.Object, bool) {
-	o.Acks = sortedUnion(o.Acks)
+func (s *State) mergeVersion(old *catalog.Object, o catalog.Object, regions []string) (catalog.Object, bool) {
 	order := 1 // any version is newer than none
 	if old != nil {
 		order = o.Version.Compare(old.Version)
@@ -247,42 +241,27 @@ func mergeVersion(old *catalog.Object, o catalog.Object, self string, regions []
 	switch {
 	case order < 0:
 		return catalog.Object{}, false
+	case order == 0 && (o.Signature != nil && !o.Signature.Equal(old.Signature) || old.Unconfirmed && !o.Unconfirmed):
+		return o, true
 	case order == 0:
 		return addAcks(*old, o.Acks)
-	case !o.Deleted:
-		o.Acks = nil
-		return o, old != nil || !tombstoneDropped // an old copy must not revive a deleted object
-	case old == nil && allAcknowledged(o.Acks, regions):
-		return catalog.Object{}, false // all regions have acknowledged the tombstone, and it was dropped here
-	case old == nil && tombstoneDropped:
-		// The tombstone was dropped here, but the sender still waits for acknowledgements. Publish it again with all of them.
-		o.Acks = sortedUnion(o.Acks, regions, []string{self})
-		return o, len(regions) > 0 // without the list of regions, the acknowledgements cannot be completed
+	case o.Deleted && s.about.Protocol < raftprotocol.SignedVersions:
+		return s.acknowledge(old, o, regions)
 	}
-	o.Acks = sortedUnion(o.Acks, []string{self})
-	return o, true
-}
-
-// addAcks adds acknowledgements to old if it is a tombstone, and reports whether any was new.
-func addAcks(old catalog.Object, acks []string) (catalog.Object, bool) {
-	union := sortedUnion(old.Acks, acks)
-	if !old.Deleted || len(union) == len(old.Acks) {
-		return old, false
-	}
-	old.Acks = union
-	return old, true
+	o.Acks = nil
+	return o, old != nil || o.Deleted || !s.tombstoneDropped(o) // an old copy must not revive a deleted object
 }
 
 // Adoptable returns the objects that a [MergeObjects] command at the given time would adopt,
 // and those that it would reject. The leader uses it to avoid empty proposals.
-func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.Time) (adopt []catalog.Object, refused []RefusedObject) {
+func (s *State) Adoptable(objects []catalog.Object, now time.Time) (adopt []catalog.Object, refused []RefusedObject) {
 	for _, o := range objects {
 		if rejected := s.refusal(&o, now); rejected != nil {
 			refused = append(refused, *rejected)
 			continue
 		}
 		old := s.Object(o.ObjectKey)
-		_, changed := mergeVersion(old, o, s.about.Region, regions, s.tombstoneDropped(o))
+		_, changed := s.mergeVersion(old, o, nil)
 		// A concurrent write that lost is proposed only to record it in the history. Skip it if the history is full: it would evict
 		// another one, which would then be proposed again, without end.
 		newConflict := old != nil && len(s.history[o.ObjectKey]) < historyLimit && s.isUnrecordedConflict(old, o)
@@ -291,56 +270,6 @@ func (s *State) Adoptable(objects []catalog.Object, regions []string, now time.T
 		}
 	}
 	return adopt, refused
-}
-
-// SweepDue reports whether a [MergeObjects] command with these regions, even without objects,
-// would drop a tombstone or start its grace period.
-func (s *State) SweepDue(regions []string, now time.Time) bool {
-	for key := range s.tombstones {
-		o := s.records[catalog.RecordObject][key].Object
-		if !allAcknowledged(o.Acks, regions) {
-			continue
-		}
-		if since, ok := s.allAckedAt[o.ObjectKey]; !ok || now.Sub(since) >= tombstoneGrace {
-			return true
-		}
-	}
-	return false
-}
-
-// dropTombstones drops the tombstones that all regions have acknowledged for a while.
-func (c *change) dropTombstones(regions []string) []catalog.ObjectKey {
-	var dropped []catalog.ObjectKey
-	for _, candidate := range c.tombstoneCandidates() {
-		r, ok := c.get(candidate)
-		if !ok || !r.Object.Deleted {
-			continue
-		}
-		o, key := r.Object, r.Object.ObjectKey
-		since, inGrace := c.allAckedAt[key]
-		if !allAcknowledged(o.Acks, regions) {
-			if inGrace && len(regions) > 0 { // a new region has not acknowledged yet, so cancel the grace period
-				c.onCommit(func() { delete(c.allAckedAt, key) })
-			}
-			continue
-		}
-		if !inGrace || c.writes[objectKey(key)] != nil { // the grace period starts now, or restarts if this command rewrote the tombstone
-			c.onCommit(func() { c.allAckedAt[key] = c.meta.Time })
-			continue
-		}
-		if c.meta.Time.Sub(since) < tombstoneGrace {
-			continue
-		}
-		c.drop(objectKey(key))
-		dropped = append(dropped, key)
-		c.onCommit(func() {
-			delete(c.allAckedAt, key)
-			delete(c.history, key)
-			c.droppedTombstones.remove(key) // so that put makes it the newest entry, which is evicted last
-			c.droppedTombstones.put(key, o.Version)
-		})
-	}
-	return dropped
 }
 
 // replaceObject writes next, and moves old into the history. conflict marks old as a concurrent write that was lost.
@@ -376,22 +305,4 @@ func (c *change) addToHistory(o catalog.Object, conflict bool) {
 		lost = lost[over:]
 	}
 	c.history[o.ObjectKey] = lost
-}
-
-// allAcknowledged reports whether every region has acknowledged. It is false for an empty list of
-// regions, which means that they are unknown.
-func allAcknowledged(acks, regions []string) bool {
-	for _, r := range regions {
-		if !slices.Contains(acks, r) {
-			return false
-		}
-	}
-	return len(regions) > 0
-}
-
-// sortedUnion returns the union of the lists, ordered; nil when empty.
-func sortedUnion(lists ...[]string) []string {
-	all := slices.Concat(lists...)
-	slices.Sort(all)
-	return slices.Compact(all)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // NoteRollback records that the region's data was put back from an older copy. The region then continues as after a restore:
-// it drops its join tokens, publishes nothing until [SetEpoch], and takes its objects from the other regions.
+// it drops its join tokens, publishes nothing until [SetEpoch], and merges the objects of the other regions.
 type NoteRollback struct {
 	// Epoch is the epoch of the copy. If the region has left it, the rollback is already handled, and the result is [ErrStale].
 	Epoch uint64 `json:"epoch"`

@@ -24,6 +24,7 @@ func TestCommandFieldsMatchTheirProtocol(t *testing.T) {
 	for _, protocol := range []int{
 		raftprotocol.Affinity, raftprotocol.Properties, raftprotocol.CheckDetails, raftprotocol.Identities,
 		raftprotocol.Traffic, raftprotocol.Networks, raftprotocol.Sidecars, raftprotocol.Machines, raftprotocol.Handover,
+		raftprotocol.SignedVersions,
 	} {
 		maps.Copy(addedLater, readFieldList(t, fmt.Sprintf("testdata/protocol-%d-fields.txt", protocol)))
 	}

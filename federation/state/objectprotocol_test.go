@@ -19,14 +19,13 @@ func TestStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
 
 	// A region with an old replica still adopts (stores a copy of) a route that another region wrote, because a replica can
 	// store and relay a kind that it does not know. Neither that nor the deletion raises the region's protocol.
-	f.mustApply(&MergeObjects{Objects: []catalog.Object{route}, Protocol: f.state.ProtocolDue([]catalog.Object{route})})
+	f.mustApply(&MergeObjects{Objects: []catalog.Object{route}})
 	f.mustApply(&PutObject{ObjectKey: key, Deleted: true})
 
 	self.MaxProtocol = raftprotocol.Traffic
 	f.mustApply(&UpdateReplica{self})
-	// The argument lists objects that are about to be adopted, so with nil ProtocolDue considers only the stored ones.
 	// The only route is deleted, so the result is 0: the region need not raise its protocol.
-	if due := f.state.ProtocolDue(nil); due != 0 {
+	if due := f.state.ProtocolDue(); due != 0 {
 		t.Errorf("expected no protocol for a deleted route, found %d", due)
 	}
 	f.mustApply(&PutObject{ObjectKey: key, Spec: route.Spec})
@@ -50,10 +49,6 @@ func TestPathParsingRequiresProtocol11(t *testing.T) {
 
 		self.MaxProtocol = 11
 		f.mustApply(&UpdateReplica{self})
-		// ProtocolDue returns the protocol to which the region would rise if it copied this policy from another region.
-		if due := f.state.ProtocolDue([]catalog.Object{{ObjectKey: key, Spec: []byte(spec)}}); due != 11 {
-			t.Errorf("%s: expected protocol 11 to be due at its adoption, found %d", key, due)
-		}
 		f.mustApply(&PutObject{ObjectKey: key, Spec: []byte(spec)})
 		self.MaxProtocol = raftprotocol.Networks
 		f.mustRefuse(&UpdateReplica{self}, ErrProtocol)
@@ -71,16 +66,14 @@ func TestAdoptedAccessPolicyPutsItsProtocolInForce(t *testing.T) {
 	for _, adoptedBeforeUpgrade := range []bool{false, true} {
 		f := newProtocol1Fixture(t)
 		self := replica("a", "west-1")
-		adopting := policy
 		if adoptedBeforeUpgrade {
 			f.mustApply(&MergeObjects{Objects: policy})
-			adopting = nil
 		}
 		self.MaxProtocol = raftprotocol.Traffic
 		f.mustApply(&UpdateReplica{self})
-		// ProtocolDue returns the protocol to which the stored and the given objects raise the region, or 0 if it stays the same.
-		f.mustApply(&MergeObjects{Objects: adopting, Protocol: f.state.ProtocolDue(adopting)})
-		if found := f.state.About().Protocol; found != raftprotocol.Traffic || f.state.ProtocolDue(nil) != 0 {
+		f.mustApply(&MergeObjects{Objects: policy})
+		f.mustApply(&MergeObjects{Protocol: f.state.ProtocolDue()})
+		if found := f.state.About().Protocol; found != raftprotocol.Traffic || f.state.ProtocolDue() != 0 {
 			t.Errorf("adopted before the upgrade: %t; expected protocol %d and nothing more due, found %d",
 				adoptedBeforeUpgrade, raftprotocol.Traffic, found)
 		}

@@ -6,9 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/raftprotocol"
-	"pgregory.net/rapid"
 )
 
 func object(name, region string, generation uint64, at time.Time) catalog.Object {
@@ -79,7 +80,7 @@ func TestMergeObjectsRejectsFutureClock(t *testing.T) {
 	}
 
 	// A second attempt finds nothing left to adopt, and refuses the same two objects.
-	if adopt, refused := f.state.Adoptable([]catalog.Object{tooFarAhead, onTime, broken}, allRegions, f.now); len(adopt) != 0 || len(refused) != 2 {
+	if adopt, refused := f.state.Adoptable([]catalog.Object{tooFarAhead, onTime, broken}, f.now); len(adopt) != 0 || len(refused) != 2 {
 		t.Fatalf("got %v to adopt and %v refused, want none and two", adopt, refused)
 	}
 
@@ -98,9 +99,9 @@ func TestPutObjectCompareAndSet(t *testing.T) {
 	f.mustRefuse(&PutObject{ObjectKey: policy("default"), Deleted: true}, ErrNotFound)
 }
 
-// The local region us-west deletes a policy. The tombstone stays until eu-central and asia-east have acknowledged it and a grace
+// A log of release 0.8 deletes a policy in us-west. The tombstone stays until eu-central and asia-east have acknowledged it and a grace
 // period has passed. Late copies must not bring the policy back.
-func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
+func TestReplayDropsATombstoneThatAllHaveAcknowledged(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	f.mustApply(&PutObject{ObjectKey: policy("default"), Spec: spec("1")})
 	live := *f.state.Object(policy("default"))
@@ -115,9 +116,7 @@ func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 		t.Fatalf("got the acknowledgements %v, want eu-central and us-west", got.Acks)
 	}
 	f.now = f.now.Add(time.Hour)
-	if f.state.SweepDue(allRegions, f.now) {
-		t.Fatal("a sweep is due, although asia-east has not acknowledged")
-	}
+	f.mergeObjects(allRegions)
 
 	// All regions have.
 	fullyAcked := deleted
@@ -128,9 +127,6 @@ func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 		t.Fatal("the tombstone was dropped before the grace period ended")
 	}
 	f.now = f.now.Add(tombstoneGrace)
-	if !f.state.SweepDue(allRegions, f.now) {
-		t.Fatal("no sweep is due")
-	}
 	if report := f.mergeObjects(allRegions); len(report.Dropped) != 1 || f.state.Object(policy("default")) != nil {
 		t.Fatalf("got %+v, want the tombstone to be dropped", report)
 	}
@@ -150,9 +146,8 @@ func TestTombstoneIsDroppedAfterAllAcknowledge(t *testing.T) {
 	}
 }
 
-// After a restore from a backup, a region's objects may be outdated, which ObjectsSuspect records. A merge with Replace discards
-// them, stores the objects of another region instead, and clears that mark.
-func TestReplaceRefillsASuspectState(t *testing.T) {
+// After a restore, release 0.8 discarded the region's objects, and stored those of another region instead.
+func TestReplayReplacesTheObjectsOfARestoredRegion(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	f.mustApply(&PutObject{ObjectKey: policy("old"), Spec: spec("1")})
 	f.state.about.ObjectsSuspect = true
@@ -162,7 +157,7 @@ func TestReplaceRefillsASuspectState(t *testing.T) {
 	}
 }
 
-// Three regions write, delete and exchange objects in random order, and then keep exchanging them until nothing changes.
+// Three regions write, delete and exchange objects in random order, and then each sends its objects to all others once.
 func TestObjectsConvergeInEveryRegion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := testTime
@@ -171,7 +166,9 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 			fx := &fixture{t: t, state: NewState(), now: now}
 			f := createUSWest()
 			f.Region, f.Replica.Region = name, name
+			f.Replica.MaxProtocol = Protocol
 			fx.mustApply(f)
+			fx.mustApply(&RaiseProtocol{Protocol: Protocol})
 			regions[name] = fx
 		}
 		exchange := func(from, to string) {
@@ -180,10 +177,10 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 				held = append(held, *o)
 			}
 			receiver := regions[to]
-			adopt, _ := receiver.state.Adoptable(held, allRegions, now)
-			if len(adopt) > 0 || receiver.state.SweepDue(allRegions, now) {
+			adopt, _ := receiver.state.Adoptable(held, now)
+			if len(adopt) > 0 {
 				receiver.now = now
-				receiver.mergeObjects(allRegions, adopt...)
+				receiver.mergeObjects(nil, adopt...)
 			}
 		}
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
@@ -204,26 +201,18 @@ func TestObjectsConvergeInEveryRegion(t *testing.T) {
 			}
 			exchange(a, rapid.SampledFrom(allRegions).Draw(t, "b"))
 		}
-		for range 12 { // four minutes, which is several times tombstoneGrace
-			now = now.Add(20 * time.Second)
-			for _, a := range allRegions {
-				for _, b := range allRegions {
-					exchange(a, b)
-				}
+		for _, a := range allRegions {
+			for _, b := range allRegions {
+				exchange(a, b)
 			}
 		}
 
-		// All regions must now hold the same objects, and no tombstones.
+		// All regions must now hold the same objects and tombstones.
 		want := encodeValue(regions[allRegions[0]].state.Objects())
 		for _, name := range allRegions {
 			objects := regions[name].state.Objects()
 			if string(encodeValue(objects)) != string(want) {
 				t.Fatalf("%s holds %s, %s holds %s", name, encodeValue(objects), allRegions[0], want)
-			}
-			for _, o := range objects {
-				if o.Deleted {
-					t.Fatalf("%s keeps the tombstone %s with %v", name, o.ObjectKey, o.Acks)
-				}
 			}
 		}
 	})
@@ -248,5 +237,37 @@ func TestDropObjectsAllowsOlderVersion(t *testing.T) {
 	f.mergeObjects(allRegions, good)
 	if f.state.Object(good.ObjectKey).Version != good.Version {
 		t.Errorf("expected the older version, found %+v", f.state.Object(good.ObjectKey))
+	}
+}
+
+// A signature follows its version, changes nothing else, and is not stored while a replica could not read it.
+func TestMergeObjectsAddsASignature(t *testing.T) {
+	f := newProtocol1Fixture(t)
+	o := object("default", "eu-central", 1, testTime)
+	f.mergeObjects(nil, o)
+	signed := o
+	signed.Signature = &catalog.Signature{Key: []byte("key"), Value: []byte("value")}
+	f.mustRefuse(&MergeObjects{Objects: []catalog.Object{signed}}, ErrProtocol)
+	f.mustApply(&UpdateReplica{newerReplica("a")})
+	f.mergeObjects(nil, signed)
+	f.mergeObjects(nil, o)
+	if got := f.state.Object(o.ObjectKey); !got.Signature.Equal(signed.Signature) || len(f.state.History(o.ObjectKey)) > 0 {
+		t.Errorf("got %+v with the history %v, want the signed version alone", got, f.state.History(o.ObjectKey))
+	}
+}
+
+// Other regions may keep a tombstone a little longer, so the next write must outrank it.
+func TestWriteOutranksAnExpiredTombstone(t *testing.T) {
+	f := newProtocol1Fixture(t)
+	f.mustApply(&UpdateReplica{newerReplica("a")})
+	deleted := tombstone(object("default", "eu-central", 7, testTime))
+	f.mergeObjects(nil, object("default", "eu-central", 6, testTime), deleted)
+	f.mustApply(&DropObjects{Objects: []HeldObject{{deleted.ObjectKey, deleted.Version}}, Expired: true})
+	if f.state.Object(deleted.ObjectKey) != nil || len(f.state.History(deleted.ObjectKey)) > 0 {
+		t.Fatal("the tombstone or its history is still stored")
+	}
+	f.mustApply(&PutObject{ObjectKey: deleted.ObjectKey, Spec: spec("again")})
+	if got := f.state.Object(deleted.ObjectKey).Version; got.Compare(deleted.Version) <= 0 {
+		t.Errorf("got the version %v, want one above %v", got, deleted.Version)
 	}
 }

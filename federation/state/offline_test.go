@@ -141,7 +141,7 @@ func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 		t.Fatalf("got %+v, %v; want the manifest of us-west with a log index", m, err)
 	}
 	fresh := replica("n", "west-1")
-	opts := OfflineOptions{RaftID: "n.dn", Replica: &fresh, DropObjects: true} // a Raft ID is NAME.DISK
+	opts := OfflineOptions{RaftID: "n.dn", Replica: &fresh} // a Raft ID is NAME.DISK
 	if _, err := Restore(r.dirs["a"], bytes.NewReader(archive.Bytes()), opts); !errors.Is(err, ErrFounded) {
 		t.Fatalf("a directory in use was overwritten: %v", err)
 	}
@@ -165,8 +165,8 @@ func TestBackupRestoresARegionOnANewMachine(t *testing.T) {
 		if got := len(s.Replicas()); got != 1 {
 			t.Errorf("replicas: got %v, want 1", got)
 		}
-		if len(s.Tokens()) != 0 || len(s.Objects()) != 0 {
-			t.Errorf("got %d tokens and %d objects, want none", len(s.Tokens()), len(s.Objects()))
+		if len(s.Tokens()) != 0 {
+			t.Errorf("got %d tokens, want none", len(s.Tokens()))
 		}
 		if !about.ObjectsSuspect || !about.NeedsEpoch {
 			t.Errorf("got %+v, want a region that waits for objects and an epoch", about)

@@ -66,11 +66,12 @@ func (r *recovery) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, r.quorumErr
 	}
 	if r.halted == nil {
+		wasSuspect := r.state.about.ObjectsSuspect
 		if err := r.state.resetForNewEpoch(r.opts); err != nil {
 			return nil, err
 		}
-		// Keep this replica's objects. Newer writes from other regions still win.
-		r.state.about.ObjectsSuspect = false
+		// A voter lacks at most the last moments, so the region does not wait for all others. An unfinished restore goes on.
+		r.state.about.ObjectsSuspect = wasSuspect
 	}
 	return r.machine.Snapshot()
 }

@@ -111,8 +111,6 @@ func versionOf(cmd Command) int {
 		return raftprotocol.Drills
 	case TypeReplaceKey:
 		return raftprotocol.Rotation
-	case TypeDropObjects:
-		return raftprotocol.RegionTrust
 	}
 	return MinProtocol
 }

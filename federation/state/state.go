@@ -44,7 +44,7 @@ type About struct {
 	Protocol int `json:"protocol"`
 	// NeedsEpoch means that the region was recovered or restored and must not publish until [SetEpoch].
 	NeedsEpoch bool `json:"needsEpoch,omitempty"`
-	// ObjectsSuspect means that the objects may be older than what other regions hold; [MergeObjects] with Replace refills them.
+	// ObjectsSuspect means that the objects may be older than what other regions hold, until all of those have answered.
 	ObjectsSuspect bool `json:"objectsSuspect,omitempty"`
 	// Network is that of the first replica, and never changes. It is empty for the default network.
 	Network string `json:"network,omitempty"`

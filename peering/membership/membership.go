@@ -207,6 +207,12 @@ func (m *Members) Removed(region string, epoch uint64) bool {
 	return r != nil && r.Removed && epoch <= r.Epoch
 }
 
+// WasRemoved reports whether a region is on record as removed, and has not been created again.
+func (m *Members) WasRemoved(region string) bool {
+	r := m.currentRegistry().byName[region]
+	return r != nil && r.Removed
+}
+
 // All returns all known replicas of all members, own region included.
 func (m *Members) All() []catalog.Replica {
 	all := m.Of(m.Self.Region)

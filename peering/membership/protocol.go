@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
 )
 
@@ -20,6 +21,13 @@ func (m *Members) RequireProtocol(protocol int) error {
 		return fmt.Errorf("%w, which requires protocol %d; upgrade %s first", ErrOldReplicas, protocol, brief.List(behind, most))
 	}
 	return nil
+}
+
+// MayUse reports whether the local region, which has a protocol in force, may begin to use another one by itself.
+func (m *Members) MayUse(protocol, inForce int) bool {
+	isOld := func(r catalog.Replica) bool { return r.MaxProtocol < protocol }
+	own := m.Of(m.Self.Region)
+	return inForce >= protocol || len(own) > 0 && !slices.ContainsFunc(own, isOld) && len(m.Behind(protocol)) == 0
 }
 
 // Behind returns the replicas that do not support a Raft protocol, as REGION/NAME. It also names

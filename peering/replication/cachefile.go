@@ -27,7 +27,7 @@ const (
 	// knownFields is a revision number that must increase whenever records gain fields. An older release drops the fields that
 	// it does not know, and a region does not resend unchanged records. So after an upgrade, a lower stored number makes the
 	// replica request a new snapshot.
-	knownFields    = 9
+	knownFields    = 10
 	fieldsBytes    = 24   // knownFields, epoch and sequence
 	maxCacheRegion = 1024 // the number of regions
 	headBytes      = 24   // epoch, sequence and number of records

@@ -16,7 +16,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/authorship"
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/test/support/must"
 )
 
 func genLabel() *rapid.Generator[string] {
@@ -147,9 +150,11 @@ func genObject() *rapid.Generator[*catalog.Object] {
 		},
 			Version: catalog.ObjectVersion{Generation: rapid.Uint64().Draw(t, "g"), HLC: rapid.Int64().Draw(t, "hlc"), Region: "eu"},
 			Actor:   genText().Draw(t, "actor")}
-		if o.Deleted = rapid.Bool().Draw(t, "deleted"); o.Deleted {
-			o.Acks = rapid.SliceOfN(genLabel(), 1, 3).Draw(t, "acks")
-		} else {
+		if rapid.Bool().Draw(t, "signed") {
+			o.Signature = &catalog.Signature{Key: []byte("key"), Value: []byte("value")}
+		}
+		o.Unconfirmed = rapid.Bool().Draw(t, "unconfirmed")
+		if o.Deleted = rapid.Bool().Draw(t, "deleted"); !o.Deleted {
 			o.Spec = json.RawMessage(`{"a":1}`)
 		}
 		return o
@@ -307,7 +312,7 @@ func TestFieldErrorNamesItsField(t *testing.T) {
 		"spec too large":  {objectWith(func(o *pb.Object) { o.Spec = make([]byte, catalog.MaxSpec+1) }), "object.spec"},
 		"object kind":     {objectWith(func(o *pb.Object) { o.Kind = "Policy/x" }), "object.kind"},
 		"object region":   {objectWith(func(o *pb.Object) { o.Version = nil }), "object.version.region"},
-		"acks":            {objectWith(func(o *pb.Object) { o.Acks = []string{""} }), "object.acks"},
+		"signature":       {objectWith(func(o *pb.Object) { o.Signature = make([]byte, 257) }), "object.signature"},
 		"region epoch":    {&pb.Record{Fact: &pb.Record_Region{Region: &pb.Region{Name: "eu"}}}, "region.epoch"},
 		"region founder":  {&pb.Record{Fact: &pb.Record_Region{Region: &pb.Region{Name: "eu", Epoch: 1, Founder: "zz"}}}, "region.founder"},
 		"trust too large": {&pb.Record{Fact: &pb.Record_Trust{Trust: &pb.Trust{List: make([]byte, maxListBytes+1)}}}, "trust.list"},
@@ -380,21 +385,24 @@ func FuzzRecordFromPB(f *testing.F) {
 	})
 }
 
-// A region signs the digests of its objects. Encoding later sanitizes the free text in Actor. That must not change the digest
-// for any text, or the receiver would reject the signature.
-func TestObjectArrivesWithTheDigestThatWasSigned(t *testing.T) {
+// A region signs its objects. Encoding later sanitizes the free text in Actor. That must not break the signature for any text.
+func TestObjectArrivesWithAValidSignature(t *testing.T) {
+	root, key := must.Get(identity.NewRoot("test.example", time.Now())), must.Get(identity.NewKey())
+	certificate := must.Get(root.SignIntermediate("eu", 1, key.Public(), identity.IntermediateTTL, time.Now()))
+	ca := must.Get(identity.OpenIntermediate(certificate.Raw, root.Certificate.Raw, must.Get(identity.MarshalKey(key))))
+	signers := &authorship.Verifier{Keys: authorship.Keys{CAs: map[identity.KeyID]string{ca.KeyID(): "eu"}}}
 	rapid.Check(t, func(t *rapid.T) {
 		sent := &catalog.Object{
 			ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy},
 			Version:   catalog.ObjectVersion{Generation: 1, HLC: 1, Region: "eu"},
 			Spec:      json.RawMessage(`{}`), Actor: rapid.StringN(0, -1, 512).Draw(t, "actor"),
 		}
-		got, err := ObjectFromPB(ObjectToPB(sent))
+		got, err := ObjectFromPB(ObjectToPB(new(must.Get(authorship.Sign(*sent, ca)))))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !reflect.DeepEqual(catalog.Digests("eu", []*catalog.Object{got}), catalog.Digests("eu", []*catalog.Object{sent})) {
-			t.Fatalf("the actor %q arrived as %q, with another digest", sent.Actor, got.Actor)
+		if !signers.HaveSigned(got) {
+			t.Fatalf("the actor %q arrived as %q, with an invalid signature", sent.Actor, got.Actor)
 		}
 	})
 }

@@ -154,12 +154,19 @@ func ObjectFromPB(p *pb.Object) (*catalog.Object, error) {
 		Spec:    f.blob("spec", p.GetSpec(), kindindex.MaxSpec(p.GetKind())),
 		Deleted: p.GetDeleted(),
 		Actor:   f.text("actor", p.GetActor(), maxText),
+
+		Unconfirmed: p.GetUnconfirmed(),
 	}
 	deletedWithoutSpec := o.Deleted && len(o.Spec) == 0
 	if f.err == nil && !json.Valid(o.Spec) && !deletedWithoutSpec {
 		f.failf("spec", "expected JSON")
 	}
-	o.Acks = f.labels("acks", p.GetAcks(), maxAcks)
+	if len(p.GetSignature()) > 0 {
+		o.Signature = &catalog.Signature{
+			Key:   f.blob("signing_key", p.GetSigningKey(), maxSignatureBytes),
+			Value: f.blob("signature", p.GetSignature(), maxSignatureBytes),
+		}
+	}
 	return o, f.err
 }
 

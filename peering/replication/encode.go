@@ -201,15 +201,19 @@ func ReplicaToPB(r *catalog.Replica) *pb.Replica {
 
 // ObjectToPB converts an object.
 func ObjectToPB(o *catalog.Object) *pb.Object {
-	return &pb.Object{
-		Kind:    string(o.Kind),
-		Name:    o.Name,
-		Version: &pb.ObjectVersion{Generation: o.Version.Generation, Hlc: o.Version.HLC, Region: o.Version.Region},
-		Spec:    o.Spec,
-		Deleted: o.Deleted,
-		Acks:    o.Acks,
-		Actor:   printable(o.Actor, maxText),
+	p := &pb.Object{
+		Kind:        string(o.Kind),
+		Name:        o.Name,
+		Version:     &pb.ObjectVersion{Generation: o.Version.Generation, Hlc: o.Version.HLC, Region: o.Version.Region},
+		Spec:        o.Spec,
+		Deleted:     o.Deleted,
+		Actor:       printable(o.Actor, maxText),
+		Unconfirmed: o.Unconfirmed,
 	}
+	if o.Signature != nil {
+		p.SigningKey, p.Signature = o.Signature.Key, o.Signature.Value
+	}
+	return p
 }
 
 // RegionToPB converts an entry of the region registry.

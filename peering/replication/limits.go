@@ -15,7 +15,6 @@ const (
 	maxPorts     = 256    // per set, and per endpoint
 	maxPrefixes  = 4096   // per cluster
 	maxClusters  = 1024   // per region
-	maxAcks      = 1024   // per tombstone
 
 	maxName      = 253 // names, hosts, ids
 	maxKey       = 512 // record keys
@@ -24,6 +23,8 @@ const (
 	maxListBytes = 1 << 20
 	maxThreshold = 10
 	maxProtocol  = 1 << 16
+
+	maxSignatureBytes = 256 // also of its key
 
 	minCheckInterval = 10 * time.Millisecond
 	maxCheckInterval = 24 * time.Hour

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -32,6 +33,10 @@ func (t *Tee) Restore() (int, error) {
 		return 0, nil
 	}
 	all := t.Cache.Load()
+	// The local region comes first. It stores every object, so that no signature of a forwarded copy has to be verified.
+	if i := slices.IndexFunc(all, func(s catalog.Snapshot) bool { return t.Feed != nil && s.Region == t.Feed.Local }); i > 0 {
+		all[0], all[i] = all[i], all[0]
+	}
 	var errs []error
 	for _, s := range all {
 		errs = append(errs, t.Reset(s))

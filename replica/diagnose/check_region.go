@@ -345,8 +345,8 @@ func (v *View) checkEpoch() []feature.Problem {
 	if v.About.ObjectsSuspect {
 		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(),
 			Expected: "the same policies, evacuations and operators as in the other regions",
-			Found:    "its objects date from before a recovery or restore, and may be outdated",
-			Action:   "wait, because they are synchronized once all other regions have answered; if this persists, make sure that all regions are running and reachable. Remove a region only if it is permanently lost"})
+			Found:    "it has merged the objects of the regions that have answered; until all have, it votes on no drill or rollout",
+			Action:   "make sure that all regions are running and reachable; federator status names those that are not. Remove a region only if it is permanently lost"})
 	}
 	return out
 }

@@ -96,7 +96,7 @@ func (s ObjectStore) adopt(ctx context.Context, key catalog.ObjectKey, seen cata
 	if at < 0 {
 		return nil // the object has changed meanwhile, and the write will report the conflict
 	}
-	return s.Region.Write(ctx, &state.MergeObjects{Objects: []catalog.Object{*objects[at]}})
+	return s.Region.Write(ctx, state.AdoptBeforeWrite(objects[at]))
 }
 
 // rolloutStarter implements [objectsync.Rollouts]. In its methods, document is the NAMESPACE/NAME of a Kubernetes object.

@@ -50,7 +50,7 @@ func (s *Server) snapshot() *diagnose.View {
 	s.Raft.Read(func(st *state.State) {
 		v.CommonProtocol = st.CommonProtocol()
 		v.Conflicts, v.Secrets = st.Conflicts(), st.Secrets()
-		_, v.Refused = st.Adoptable(foreign, nil, v.Now) // the other regions' objects that this region rejects
+		_, v.Refused = st.Adoptable(foreign, v.Now) // the other regions' objects that this region rejects
 	})
 	s.Facts.AddForStatus(v)
 	// Find the version of the trust list that the authority region has published. v.Trust is the list in use here.

@@ -1,13 +1,13 @@
 package simulation
 
 import (
-	"crypto/sha256"
 	"maps"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/authorship"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
@@ -19,7 +19,7 @@ type federation struct {
 	t       *testing.T
 	network *network
 	root    *identity.Root
-	signers catalog.Signers
+	signers authorship.Keys
 	// replicas has the running replicas. The first is that of the authority region.
 	replicas []*replica
 }
@@ -27,7 +27,7 @@ type federation struct {
 // newFederation starts a number of regions, and has room for one more.
 func newFederation(t *testing.T, regions int) *federation {
 	f := &federation{t: t, network: newNetwork(regions + 1)}
-	f.signers = catalog.Signers{CAs: map[[sha256.Size]byte]string{}, Verify: identity.RegionObjects.SignedBy}
+	f.signers = authorship.Keys{CAs: map[identity.KeyID]string{}}
 	var err error
 	f.root, err = identity.NewRoot(trustDomain, time.Now())
 	must.OK(f.t, err)
@@ -64,7 +64,8 @@ func (f *federation) add(regions int) {
 		}
 	}
 	for _, r := range f.replicas { // in place of the trust list
-		r.catalog.SetSigners(catalog.Signers{CAs: maps.Clone(f.signers.CAs), Verify: f.signers.Verify})
+		r.signers.Store(&authorship.Verifier{Keys: authorship.Keys{CAs: maps.Clone(f.signers.CAs)}})
+		r.catalog.SetSigners(r.signers.Load())
 	}
 	for _, r := range added {
 		r.start(f.t.Context(), func(err error) {

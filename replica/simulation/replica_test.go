@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/authorship"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/objects"
@@ -34,6 +35,7 @@ func regionName(index int) string { return fmt.Sprintf("region-%03d", index) }
 
 // replica is the only replica of a region. It connects the components as package replica does.
 type replica struct {
+	signers atomic.Pointer[authorship.Verifier]
 	*host
 	self     catalog.Replica
 	ca       *identity.Intermediate
@@ -173,7 +175,7 @@ func (r *replica) start(ctx context.Context, fail func(error)) {
 	}, refuseProbe, nil)
 	leader := &objects.Reconciler{
 		Members: r.members, Region: r.region, Synced: r.importer.Synced, Distances: r.RTTs, Now: time.Now, Log: discard,
-		Signer: func() (*identity.Intermediate, bool) { return r.ca, true },
+		Signer: func() (*identity.Intermediate, bool) { return r.ca, true }, Signers: r.signers.Load,
 	}
 	ctx, r.cancel = context.WithCancel(new(wait.Clock).In(ctx))
 	for _, loop := range []func(context.Context) error{

@@ -135,8 +135,7 @@ func (f *federation) addEndpoint() time.Duration {
 	return f.until("the endpoint is known", func(r *replica) bool { return len(f.backend(r).Set.Endpoints) > endpointsPerService })
 }
 
-// writePolicy creates or deletes a policy. It waits until every region has stored the result, and for a deletion
-// until it has all acknowledgements.
+// writePolicy creates or deletes a policy. It waits until every region has stored the result with its signature.
 func (f *federation) writePolicy(deleted bool) time.Duration {
 	put := &state.PutObject{ObjectKey: catalog.ObjectKey{Kind: catalog.KindPolicy, Name: "shop/checkout"}, Deleted: deleted}
 	if !deleted {
@@ -150,7 +149,7 @@ func (f *federation) writePolicy(deleted bool) time.Duration {
 	f.until("the write is stored", func(r *replica) (stored bool) {
 		r.region.Read(func(s *state.State) {
 			o := s.Object(put.ObjectKey)
-			stored = o != nil && o.Deleted == deleted && (!deleted || len(o.Acks) == len(f.replicas))
+			stored = o != nil && o.Deleted == deleted && o.Signature != nil
 		})
 		return stored
 	})

@@ -31,7 +31,7 @@ func describeCatalog(t *testing.T, cached []catalog.Snapshot, now time.Time) str
 	}
 	for _, o := range c.Objects() {
 		switch {
-		case o.Kind == catalog.KindSignature || o.Kind == catalog.KindProvenance:
+		case o.Kind == catalog.KindSignatureList || o.Kind == catalog.KindProvenance:
 		case o.Deleted:
 			line("deleted %s", o.ObjectKey)
 		default:

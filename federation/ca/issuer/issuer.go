@@ -19,6 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/federator/federator/federation/authorship"
 	"github.com/federator/federator/federation/ca/keystore"
 	"github.com/federator/federator/federation/ca/rotation"
 	"github.com/federator/federator/federation/ca/superseded"
@@ -60,6 +61,7 @@ type Issuer struct {
 
 	learning sync.Mutex // held from when the verifier accepts a trust list until the list is on disk
 	plan     atomic.Pointer[rotation.Plan]
+	signers  atomic.Pointer[authorship.Verifier]
 	rivalled atomic.Uint64 // the last sequence of which two trust lists were seen
 	rekeyed  atomic.Uint64 // the number of the last rotation request that this replica has carried out
 }

@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/authorship"
 	"github.com/federator/federator/federation/ca/keystore"
 	"github.com/federator/federator/federation/ca/rotation"
 	"github.com/federator/federator/federation/ca/superseded"
@@ -118,9 +120,15 @@ func (c *Issuer) readPlan() {
 
 // publishSigners passes the keys that verify the signatures of objects to the catalog.
 func (c *Issuer) publishSigners() {
-	cas, tainted := c.Plan().Signers(c.Verifier.List())
-	c.Members.Catalog.SetSigners(catalog.Signers{CAs: cas, Tainted: tainted, Verify: identity.RegionObjects.SignedBy})
+	keys := c.Plan().Signers(c.Verifier.List())
+	if old := c.Signers(); old == nil || !reflect.DeepEqual(old.Keys, keys) {
+		c.signers.Store(&authorship.Verifier{Keys: keys})
+		c.Members.Catalog.SetSigners(c.Signers())
+	}
 }
+
+// Signers returns the verifier of the signatures of objects.
+func (c *Issuer) Signers() *authorship.Verifier { return c.signers.Load() }
 
 // Plan returns the newest known rotation plan, or an empty plan. The caller must not modify it.
 func (c *Issuer) Plan() *rotation.Plan {

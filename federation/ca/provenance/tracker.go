@@ -81,7 +81,7 @@ func (t *Tracker) replace(ctx context.Context, meta state.Meta, key catalog.Obje
 		put.Seen = &old.Version
 		// The write is compared with the version in Raft. If old is another region's write that only the catalog has, store it first.
 		if _, inRaft := t.newest(key); inRaft == nil || inRaft.Version.Compare(old.Version) < 0 {
-			if _, err := t.Region.Propose(ctx, meta, &state.MergeObjects{Objects: []catalog.Object{*old}}); err != nil {
+			if _, err := t.Region.Propose(ctx, meta, state.AdoptBeforeWrite(old)); err != nil {
 				return err
 			}
 		}

@@ -1,9 +1,9 @@
 package rotation
 
 import (
-	"crypto/sha256"
 	"slices"
 
+	"github.com/federator/federator/federation/authorship"
 	"github.com/federator/federator/identity"
 )
 
@@ -46,29 +46,29 @@ func (p *Plan) taintSignatures(region string) string {
 	return "The policies, export rules, operators and other objects that " + region + " wrote last are dropped in every region. To keep some of them, first apply them in another region."
 }
 
-// Signers returns the region of each CA whose signatures are valid, and the regions that have had a CA
-// tainted. A new region appears in the trust list before it appears in the plan.
-func (p *Plan) Signers(list identity.List) (cas map[[sha256.Size]byte]string, tainted map[string]bool) {
-	cas, tainted = map[[sha256.Size]byte]string{}, map[string]bool{}
+// Signers returns the keys that may sign objects. A new region appears in the trust list before it appears in the plan.
+func (p *Plan) Signers(list identity.List) authorship.Keys {
+	keys := authorship.Keys{Authority: p.Authority, CAs: map[identity.KeyID]string{}, Tainted: map[string]bool{}, Recovered: map[string]bool{}}
 	for _, in := range list.Intermediates {
-		cas[in.KeyID] = in.Region
+		keys.CAs[in.KeyID] = in.Region
 	}
-	for _, f := range p.Former {
+	for _, f := range p.Former { // oldest first
 		for _, id := range f.CAs {
-			cas[id] = f.Region
+			keys.CAs[id] = f.Region
 		}
-		if f.Tainted {
-			tainted[f.Region] = true
+		if f.Tainted || keys.Tainted[f.Region] || keys.Recovered[f.Region] {
+			keys.Recovered[f.Region] = len(f.CAs) > 0 && p.Region(f.Region) == nil
+			keys.Tainted[f.Region] = !keys.Recovered[f.Region]
 		}
 	}
 	for _, history := range p.Regions {
 		for _, k := range history.Keys {
-			cas[k.ID] = history.Region
+			keys.CAs[k.ID] = history.Region
 			if k.Tainted {
-				delete(cas, k.ID)
-				tainted[history.Region] = true
+				delete(keys.CAs, k.ID)
+				keys.Tainted[history.Region] = true
 			}
 		}
 	}
-	return cas, tainted
+	return keys
 }

@@ -18,8 +18,9 @@ func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	}
 	expect := func(when string, k Key, want, wantTainted bool) {
 		t.Helper()
-		if cas, tainted := p.Signers(identity.List{}); (cas[k.ID] == "east") != want || tainted["east"] != wantTainted {
-			t.Errorf("%s: expected key %d valid=%t and region tainted=%t; found %v, %v", when, k.ID[0], want, wantTainted, cas, tainted)
+		keys := p.Signers(identity.List{})
+		if (keys.CAs[k.ID] == "east") != want || keys.Tainted["east"] != wantTainted {
+			t.Errorf("%s: expected key %d valid=%t and region tainted=%t; found %+v", when, k.ID[0], want, wantTainted, keys)
 		}
 	}
 	const validKey, invalidKey = true, false
@@ -37,6 +38,11 @@ func TestSignersExcludeOnlyTaintedCAs(t *testing.T) {
 	apply(Adopt, recreated)
 	expect("region created again", recreated, validKey, regionTainted)
 	apply(Forget, Key{}) // removes the region
-	expect("region removed again", recreated, validKey, regionTainted)
-	expect("region removed again", first, invalidKey, regionTainted)
+	expect("region removed again", recreated, validKey, regionUntainted)
+	expect("region removed again", first, invalidKey, regionUntainted)
+	if !p.Signers(identity.List{}).Recovered["east"] {
+		t.Error("the signatures of the first CA are not known to be invalid")
+	}
+	p.Taint(Order{Level: Intermediate, Region: "east"}, now)
+	expect("tainted again", recreated, invalidKey, regionTainted)
 }

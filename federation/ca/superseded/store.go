@@ -188,18 +188,6 @@ func verify(signed Signed, current Trust) (Trust, error) {
 	return old, err
 }
 
-// Readmitted returns when a revocation of a region's CA was overruled, if that was recently.
-func (s *Store) Readmitted(region string) (at time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, o := range s.content.Overruled {
-		if o.Region == region {
-			at = o.Since
-		}
-	}
-	return at
-}
-
 func (s *Store) noteOverruled(revocations []identity.Revocation) {
 	for _, r := range revocations {
 		if !slices.ContainsFunc(s.content.Overruled, func(o Overruled) bool { return sameTarget(o.Revocation, r) }) {

@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/version"
 	"github.com/federator/federator/replica"
 )
@@ -43,6 +44,7 @@ The exit code is 3 if a replica of the region still runs. Stop it before you sta
 				stillRuns = cli.ErrProblems // a script must not go on to start the agent
 				fmt.Fprintf(a.Err, "warning: replica %s of region %s still runs at %s: stop it before this one starts, or two copies of the region will run; if it is healthy, you do not need to restore\n", r.Name, r.Region, r.PeerAddress)
 			}
+			options.Unconfirmed = a.warnOfUnconfirmed
 			replica, err := replica.Restore(options)
 			if err != nil {
 				return err
@@ -59,6 +61,26 @@ The exit code is 3 if a replica of the region still runs. Stop it before you sta
 	cmd.Flags().StringVar(&keyFile, "key-file", "", "file with the recovery key or the key of another recipient of the backup, or - for standard input")
 	return cmd
 }
+
+// warnOfUnconfirmed names the objects of an old backup, without those that replicas write by themselves.
+func (a *app) warnOfUnconfirmed(objects []*catalog.Object) {
+	const maxNamed = 20
+	var names []string
+	for _, o := range objects {
+		if o.IsFromOperator() {
+			names = append(names, o.ObjectKey.String())
+		}
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(a.Err, unconfirmedWarning, brief.List(names, maxNamed))
+	}
+}
+
+const unconfirmedWarning = `warning: the backup is older than a year or from release 0.8 or earlier, so the other regions may have forgotten what was deleted since
+  these objects stay in effect only if a surviving region has them too: %s
+  federator check then lists the others as objects-undecided
+  to get one back, apply the output of: federator get KIND NAME --from-backup FILE --key-file KEY
+`
 
 // clientAdvice takes the peer address of the restored replica.
 const clientAdvice = `if federator status then lacks a region that joined after the backup, first run: federator region locate HOST:PORT
