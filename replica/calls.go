@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/addresses"
 	"github.com/federator/federator/federation/consensus"
+	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/registry"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
@@ -171,7 +172,9 @@ func (f *federationServer) GetDirectory(ctx context.Context, req *pb.GetDirector
 	out := &pb.GetDirectoryResponse{AuthorityRegion: f.r.members.Authority(), TrustList: f.r.certs.AgreedTrust(), Time: timestamppb.Now()}
 	for _, replica := range f.r.members.All() {
 		if len(req.GetRegions()) == 0 || slices.Contains(req.GetRegions(), replica.Region) {
-			out.Replicas = append(out.Replicas, enroll.ReplicaToWire(&replica))
+			wire := enroll.ReplicaToWire(&replica)
+			wire.JoinedAt = feature.Timestamp(replica.JoinedAt)
+			out.Replicas = append(out.Replicas, wire)
 		}
 	}
 	for _, region := range f.r.members.Registry() {

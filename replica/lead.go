@@ -87,7 +87,7 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 		{Name: "grant leases", Every: leaseEvery, Do: grantLeases},
 		{Name: "seal the region's secrets", Every: taskEvery, Do: r.rotator.Reseal},
 		{Name: "publish the trust list", Every: taskEvery, Do: r.authority.PublishTrust},
-		{Name: "begin a new epoch", Every: taskEvery, Do: r.authority.RenewEpoch(time.Now(), machines.Restore)},
+		{Name: "begin a new epoch", Every: taskEvery, Do: r.authority.RenewEpoch(time.Now(), r.follower.rollback.HighestEpoch, machines.Restore)},
 		{Name: "reconcile the gossip keys", Every: keyringEvery, Do: r.rotator.KeepKeyring},
 		{Name: "rotate the certificate authorities", Every: rotator.Tick, Do: r.rotator.Lead()},
 		{Name: "find the authority region", Every: askTrustEvery, Do: r.rotator.FindAuthority},

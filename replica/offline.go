@@ -250,6 +250,7 @@ func (o *RestoreOptions) restoreState(dir datadir.Dir, replica catalog.Replica, 
 	if err := os.MkdirAll(dir.Raft(), 0o700); err != nil {
 		return err
 	}
+	replica.JoinedAt = o.Now().UTC()
 	manifest, err := state.Restore(dir.Raft(), plain, state.OfflineOptions{
 		RaftID:           replica.RaftID(),
 		Replica:          &replica,

@@ -54,6 +54,9 @@ func TestRestores(t *testing.T) {
 				f.heal()
 				f.awaitAgreement()
 				p.requirePromise()
+				if f.t.Failed() {
+					f.t.FailNow() // spares a second wait for the agreement
+				}
 			})
 		})
 	}

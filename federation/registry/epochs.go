@@ -21,7 +21,9 @@ import (
 // [catchUpWait] after waitStart. The caller passes the time at which this replica became the leader.
 //
 // takeBack is the last chance to read the other regions' copies. The epoch begins only when it has succeeded.
-func (a *Registry) RenewEpoch(waitStart time.Time, takeBack func(context.Context) error) func(context.Context) error {
+func (a *Registry) RenewEpoch(
+	waitStart time.Time, highestEpoch func(present uint64) uint64, takeBack func(context.Context) error,
+) func(context.Context) error {
 	var epoch uint64 // issued, and not begun yet; obtaining it can take most of one run
 	return func(ctx context.Context) (err error) {
 		about := a.Region.About()
@@ -29,6 +31,7 @@ func (a *Registry) RenewEpoch(waitStart time.Time, takeBack func(context.Context
 			epoch = 0
 			return nil
 		}
+		about.Epoch = highestEpoch(about.Epoch)
 		if a.isUntrusted() { // other regions reject this one until its CA is certified again, so the wait starts over
 			waitStart = time.Now()
 		}

@@ -34,6 +34,8 @@ type Detector struct {
 
 	mu     sync.Mutex
 	claims map[string]claim // by region
+	// claimedEpoch is the highest epoch of any claim.
+	claimedEpoch uint64
 	// handled is set after a rollback was noted. A process starts from a copy only once, so no other region can force a second epoch.
 	handled bool
 	// supersededBy names replicas that continue the region without this one's knowledge.
@@ -60,9 +62,19 @@ func (d *Detector) Contradicted(region string, version catalog.Version, forked b
 	if d.claims == nil {
 		d.claims = map[string]claim{}
 	}
+	d.claimedEpoch = max(d.claimedEpoch, version.Epoch)
 	if !d.handled && !d.claims[region].forked { // a later claim must not replace the evidence of a fork
 		d.claims[region] = claim{version, forked}
 	}
+}
+
+// HighestEpoch returns the highest epoch in which the region is known to have published, given its present one. A restored authority
+// region may have forgotten that it has issued some. One region cannot use up all epochs by claiming a huge one.
+func (d *Detector) HighestEpoch(present uint64) uint64 {
+	const maxForgotten = 1000
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return min(max(present, d.claimedEpoch), present+maxForgotten)
 }
 
 // IsSuperseded reports whether other replicas continue the region. This replica must then publish nothing.
@@ -146,19 +158,23 @@ func (d *Detector) confirm(ctx context.Context, region string, c claim, stored c
 // unknownReplicas returns the replicas of the local region that another region knows, and the Raft state does not.
 //
 // If there are any, the region has been restored elsewhere, or has grown since the copy was made. Those replicas have the newer
-// data, and a new epoch would take the region away from them.
+// data, and a new epoch would take the region away from them. That is not so for a replica that is older than one of this region's:
+// it was lost before this region was restored, in an epoch that the authority region has forgotten.
 func (d *Detector) unknownReplicas(ctx context.Context, region string) (names []string, err error) {
 	self := d.Members.Self.Region
 	registered := d.Region.Replicas()
-	note := func(name, diskID string) {
+	note := func(name, diskID string, joined time.Time) {
+		isKnownOrReplaced := func(r *catalog.Replica) bool {
+			return r.Name == name && r.DiskID == diskID || joined.Unix() > 0 && joined.Before(r.JoinedAt)
+		}
 		// An address that a caller has merely announced comes without a disk ID.
-		if diskID != "" && !slices.ContainsFunc(registered, func(r *catalog.Replica) bool { return r.Name == name && r.DiskID == diskID }) {
+		if diskID != "" && !slices.ContainsFunc(registered, isKnownOrReplaced) {
 			names = append(names, name)
 		}
 	}
 	if region == self {
 		for _, cached := range d.Members.Of(self) {
-			note(cached.Name, cached.DiskID)
+			note(cached.Name, cached.DiskID, cached.JoinedAt)
 		}
 		return names, nil
 	}
@@ -166,7 +182,7 @@ func (d *Detector) unknownReplicas(ctx context.Context, region string) (names []
 		return pb.NewFederationClient(c).GetDirectory(ctx, &pb.GetDirectoryRequest{Regions: []string{self}})
 	})
 	for _, r := range answer.GetReplicas() {
-		note(r.GetName(), r.GetDiskId())
+		note(r.GetName(), r.GetDiskId(), r.GetJoinedAt().AsTime())
 	}
 	return names, err
 }
