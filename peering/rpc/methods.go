@@ -192,6 +192,8 @@ var methods = map[string]need{
 	// Apply and Delete also require the role that each kind declares.
 	kindspb.Objects_List_FullMethodName:          viewer,
 	kindspb.Objects_History_FullMethodName:       viewer,
+	kindspb.Objects_ListDeletions_FullMethodName: viewer,
+	kindspb.Objects_Undelete_FullMethodName:      operator,
 	kindspb.Objects_Apply_FullMethodName:         operator,
 	kindspb.Objects_ApplyAndPrune_FullMethodName: operator,
 	kindspb.Objects_Delete_FullMethodName:        operator,

@@ -741,7 +741,11 @@ type ChangeResponse struct {
 	// In the order of writing.
 	Changes []*Change `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
 	// Set for a dry run that changes an mTLS, access or egress policy.
-	Preview       *Preview `protobuf:"bytes,2,opt,name=preview,proto3" json:"preview,omitempty"`
+	Preview *Preview `protobuf:"bytes,2,opt,name=preview,proto3" json:"preview,omitempty"`
+	// The IDs by which Undelete undoes the request's deletions. There are several only if the request was several changes.
+	Deletions []string `protobuf:"bytes,3,rep,name=deletions,proto3" json:"deletions,omitempty"`
+	// For Undelete: the deletion that it undoes.
+	Undone        *Deletion `protobuf:"bytes,4,opt,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -790,12 +794,26 @@ func (x *ChangeResponse) GetPreview() *Preview {
 	return nil
 }
 
+func (x *ChangeResponse) GetDeletions() []string {
+	if x != nil {
+		return x.Deletions
+	}
+	return nil
+}
+
+func (x *ChangeResponse) GetUndone() *Deletion {
+	if x != nil {
+		return x.Undone
+	}
+	return nil
+}
+
 type Change struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Kind    string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Name    string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Cluster string                 `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	// "created", "changed", "unchanged" or "deleted".
+	// "created", "changed", "unchanged" or "deleted". Undelete also has "skipped".
 	Action   string   `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`
 	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The spec before and after the change. Only a dry run sets them.
@@ -1031,7 +1049,9 @@ type HistoryRequest struct {
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Only the versions of this generation have their specs in the response.
-	SpecOf        uint64 `protobuf:"varint,3,opt,name=spec_of,json=specOf,proto3" json:"spec_of,omitempty"`
+	SpecOf uint64 `protobuf:"varint,3,opt,name=spec_of,json=specOf,proto3" json:"spec_of,omitempty"`
+	// For kinds that belong to a cluster. Empty means the cluster of the replica.
+	Cluster       string `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1085,6 +1105,13 @@ func (x *HistoryRequest) GetSpecOf() uint64 {
 		return x.SpecOf
 	}
 	return 0
+}
+
+func (x *HistoryRequest) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
 }
 
 type HistoryResponse struct {
@@ -1195,6 +1222,247 @@ func (x *Version) GetLost() bool {
 	return false
 }
 
+type ListDeletionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many to return at most.
+	Limit         uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeletionsRequest) Reset() {
+	*x = ListDeletionsRequest{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeletionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeletionsRequest) ProtoMessage() {}
+
+func (x *ListDeletionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeletionsRequest.ProtoReflect.Descriptor instead.
+func (*ListDeletionsRequest) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ListDeletionsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ListDeletionsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The newest first.
+	Deletions     []*Deletion `protobuf:"bytes,1,rep,name=deletions,proto3" json:"deletions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeletionsResponse) Reset() {
+	*x = ListDeletionsResponse{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeletionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeletionsResponse) ProtoMessage() {}
+
+func (x *ListDeletionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeletionsResponse.ProtoReflect.Descriptor instead.
+func (*ListDeletionsResponse) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ListDeletionsResponse) GetDeletions() []*Deletion {
+	if x != nil {
+		return x.Deletions
+	}
+	return nil
+}
+
+// Deletion is what one command has deleted.
+type Deletion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// It has no generation.
+	Revision *Revision `protobuf:"bytes,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// How many objects it has deleted, and how many of them nobody has written since.
+	Objects      uint32 `protobuf:"varint,3,opt,name=objects,proto3" json:"objects,omitempty"`
+	StillDeleted uint32 `protobuf:"varint,4,opt,name=still_deleted,json=stillDeleted,proto3" json:"still_deleted,omitempty"`
+	// The first few, as KIND/NAME.
+	Names         []string `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Deletion) Reset() {
+	*x = Deletion{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Deletion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Deletion) ProtoMessage() {}
+
+func (x *Deletion) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Deletion.ProtoReflect.Descriptor instead.
+func (*Deletion) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Deletion) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Deletion) GetRevision() *Revision {
+	if x != nil {
+		return x.Revision
+	}
+	return nil
+}
+
+func (x *Deletion) GetObjects() uint32 {
+	if x != nil {
+		return x.Objects
+	}
+	return 0
+}
+
+func (x *Deletion) GetStillDeleted() uint32 {
+	if x != nil {
+		return x.StillDeleted
+	}
+	return 0
+}
+
+func (x *Deletion) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+type UndeleteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty means the newest deletion.
+	Id     string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	DryRun bool   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// As in ChangeRequest. It also skips the objects whose last version the region lacks.
+	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	// If set, at most this many objects are written.
+	Limit         uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndeleteRequest) Reset() {
+	*x = UndeleteRequest{}
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndeleteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndeleteRequest) ProtoMessage() {}
+
+func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_objects_v1_objects_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndeleteRequest.ProtoReflect.Descriptor instead.
+func (*UndeleteRequest) Descriptor() ([]byte, []int) {
+	return file_federator_objects_v1_objects_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *UndeleteRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *UndeleteRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *UndeleteRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *UndeleteRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
 var File_federator_objects_v1_objects_proto protoreflect.FileDescriptor
 
 const file_federator_objects_v1_objects_proto_rawDesc = "" +
@@ -1258,10 +1526,12 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12%\n" +
 	"\x0eall_namespaces\x18\x03 \x01(\bR\rallNamespaces\x12\x18\n" +
-	"\acluster\x18\x04 \x01(\tR\acluster\"\x81\x01\n" +
+	"\acluster\x18\x04 \x01(\tR\acluster\"\xd7\x01\n" +
 	"\x0eChangeResponse\x126\n" +
 	"\achanges\x18\x01 \x03(\v2\x1c.federator.objects.v1.ChangeR\achanges\x127\n" +
-	"\apreview\x18\x02 \x01(\v2\x1d.federator.objects.v1.PreviewR\apreview\"\xac\x01\n" +
+	"\apreview\x18\x02 \x01(\v2\x1d.federator.objects.v1.PreviewR\apreview\x12\x1c\n" +
+	"\tdeletions\x18\x03 \x03(\tR\tdeletions\x126\n" +
+	"\x06undone\x18\x04 \x01(\v2\x1e.federator.objects.v1.DeletionR\x06undone\"\xac\x01\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1281,17 +1551,33 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\rfrom_clusters\x18\x06 \x01(\bR\ffromClusters\"c\n" +
 	"\fListResponse\x126\n" +
 	"\aobjects\x18\x01 \x03(\v2\x1c.federator.objects.v1.ObjectR\aobjects\x12\x1b\n" +
-	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"Q\n" +
+	"\tnext_page\x18\x02 \x01(\tR\bnextPage\"k\n" +
 	"\x0eHistoryRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x17\n" +
-	"\aspec_of\x18\x03 \x01(\x04R\x06specOf\"L\n" +
+	"\aspec_of\x18\x03 \x01(\x04R\x06specOf\x12\x18\n" +
+	"\acluster\x18\x04 \x01(\tR\acluster\"L\n" +
 	"\x0fHistoryResponse\x129\n" +
 	"\bversions\x18\x01 \x03(\v2\x1d.federator.objects.v1.VersionR\bversions\"m\n" +
 	"\aVersion\x124\n" +
 	"\x06object\x18\x01 \x01(\v2\x1c.federator.objects.v1.ObjectR\x06object\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x12\n" +
-	"\x04lost\x18\x03 \x01(\bR\x04lost2\xf2\x04\n" +
+	"\x04lost\x18\x03 \x01(\bR\x04lost\",\n" +
+	"\x14ListDeletionsRequest\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\rR\x05limit\"U\n" +
+	"\x15ListDeletionsResponse\x12<\n" +
+	"\tdeletions\x18\x01 \x03(\v2\x1e.federator.objects.v1.DeletionR\tdeletions\"\xab\x01\n" +
+	"\bDeletion\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12:\n" +
+	"\brevision\x18\x02 \x01(\v2\x1e.federator.objects.v1.RevisionR\brevision\x12\x18\n" +
+	"\aobjects\x18\x03 \x01(\rR\aobjects\x12#\n" +
+	"\rstill_deleted\x18\x04 \x01(\rR\fstillDeleted\x12\x14\n" +
+	"\x05names\x18\x05 \x03(\tR\x05names\"f\n" +
+	"\x0fUndeleteRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x14\n" +
+	"\x05force\x18\x03 \x01(\bR\x05force\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit2\xb5\x06\n" +
 	"\aObjects\x12R\n" +
 	"\x05Apply\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12Z\n" +
 	"\rApplyAndPrune\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12S\n" +
@@ -1299,7 +1585,9 @@ const file_federator_objects_v1_objects_proto_rawDesc = "" +
 	"\x0fApplyInClusters\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12]\n" +
 	"\x10DeleteInClusters\x12#.federator.objects.v1.ChangeRequest\x1a$.federator.objects.v1.ChangeResponse\x12M\n" +
 	"\x04List\x12!.federator.objects.v1.ListRequest\x1a\".federator.objects.v1.ListResponse\x12V\n" +
-	"\aHistory\x12$.federator.objects.v1.HistoryRequest\x1a%.federator.objects.v1.HistoryResponse2\xac\x01\n" +
+	"\aHistory\x12$.federator.objects.v1.HistoryRequest\x1a%.federator.objects.v1.HistoryResponse\x12h\n" +
+	"\rListDeletions\x12*.federator.objects.v1.ListDeletionsRequest\x1a+.federator.objects.v1.ListDeletionsResponse\x12W\n" +
+	"\bUndelete\x12%.federator.objects.v1.UndeleteRequest\x1a$.federator.objects.v1.ChangeResponse2\xac\x01\n" +
 	"\bPreviews\x12J\n" +
 	"\x05Judge\x12\".federator.objects.v1.JudgeRequest\x1a\x1d.federator.objects.v1.Preview\x12T\n" +
 	"\x0fJudgeInClusters\x12\".federator.objects.v1.JudgeRequest\x1a\x1d.federator.objects.v1.PreviewB5Z3github.com/federator/federator/internal/api/kindspbb\x06proto3"
@@ -1316,7 +1604,7 @@ func file_federator_objects_v1_objects_proto_rawDescGZIP() []byte {
 	return file_federator_objects_v1_objects_proto_rawDescData
 }
 
-var file_federator_objects_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_federator_objects_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_federator_objects_v1_objects_proto_goTypes = []any{
 	(*JudgeRequest)(nil),          // 0: federator.objects.v1.JudgeRequest
 	(*Write)(nil),                 // 1: federator.objects.v1.Write
@@ -1334,46 +1622,57 @@ var file_federator_objects_v1_objects_proto_goTypes = []any{
 	(*HistoryRequest)(nil),        // 13: federator.objects.v1.HistoryRequest
 	(*HistoryResponse)(nil),       // 14: federator.objects.v1.HistoryResponse
 	(*Version)(nil),               // 15: federator.objects.v1.Version
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
+	(*ListDeletionsRequest)(nil),  // 16: federator.objects.v1.ListDeletionsRequest
+	(*ListDeletionsResponse)(nil), // 17: federator.objects.v1.ListDeletionsResponse
+	(*Deletion)(nil),              // 18: federator.objects.v1.Deletion
+	(*UndeleteRequest)(nil),       // 19: federator.objects.v1.UndeleteRequest
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 21: google.protobuf.Duration
 }
 var file_federator_objects_v1_objects_proto_depIdxs = []int32{
 	1,  // 0: federator.objects.v1.JudgeRequest.writes:type_name -> federator.objects.v1.Write
 	3,  // 1: federator.objects.v1.Preview.calls:type_name -> federator.objects.v1.RefusedCall
 	6,  // 2: federator.objects.v1.Object.revision:type_name -> federator.objects.v1.Revision
 	5,  // 3: federator.objects.v1.Object.status:type_name -> federator.objects.v1.Status
-	16, // 4: federator.objects.v1.Revision.written:type_name -> google.protobuf.Timestamp
+	20, // 4: federator.objects.v1.Revision.written:type_name -> google.protobuf.Timestamp
 	4,  // 5: federator.objects.v1.ChangeRequest.objects:type_name -> federator.objects.v1.Object
-	17, // 6: federator.objects.v1.ChangeRequest.ends_after:type_name -> google.protobuf.Duration
+	21, // 6: federator.objects.v1.ChangeRequest.ends_after:type_name -> google.protobuf.Duration
 	8,  // 7: federator.objects.v1.ChangeRequest.prune:type_name -> federator.objects.v1.Prune
 	10, // 8: federator.objects.v1.ChangeResponse.changes:type_name -> federator.objects.v1.Change
 	2,  // 9: federator.objects.v1.ChangeResponse.preview:type_name -> federator.objects.v1.Preview
-	4,  // 10: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
-	15, // 11: federator.objects.v1.HistoryResponse.versions:type_name -> federator.objects.v1.Version
-	4,  // 12: federator.objects.v1.Version.object:type_name -> federator.objects.v1.Object
-	7,  // 13: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
-	7,  // 14: federator.objects.v1.Objects.ApplyAndPrune:input_type -> federator.objects.v1.ChangeRequest
-	7,  // 15: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
-	7,  // 16: federator.objects.v1.Objects.ApplyInClusters:input_type -> federator.objects.v1.ChangeRequest
-	7,  // 17: federator.objects.v1.Objects.DeleteInClusters:input_type -> federator.objects.v1.ChangeRequest
-	11, // 18: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
-	13, // 19: federator.objects.v1.Objects.History:input_type -> federator.objects.v1.HistoryRequest
-	0,  // 20: federator.objects.v1.Previews.Judge:input_type -> federator.objects.v1.JudgeRequest
-	0,  // 21: federator.objects.v1.Previews.JudgeInClusters:input_type -> federator.objects.v1.JudgeRequest
-	9,  // 22: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
-	9,  // 23: federator.objects.v1.Objects.ApplyAndPrune:output_type -> federator.objects.v1.ChangeResponse
-	9,  // 24: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
-	9,  // 25: federator.objects.v1.Objects.ApplyInClusters:output_type -> federator.objects.v1.ChangeResponse
-	9,  // 26: federator.objects.v1.Objects.DeleteInClusters:output_type -> federator.objects.v1.ChangeResponse
-	12, // 27: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
-	14, // 28: federator.objects.v1.Objects.History:output_type -> federator.objects.v1.HistoryResponse
-	2,  // 29: federator.objects.v1.Previews.Judge:output_type -> federator.objects.v1.Preview
-	2,  // 30: federator.objects.v1.Previews.JudgeInClusters:output_type -> federator.objects.v1.Preview
-	22, // [22:31] is the sub-list for method output_type
-	13, // [13:22] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	18, // 10: federator.objects.v1.ChangeResponse.undone:type_name -> federator.objects.v1.Deletion
+	4,  // 11: federator.objects.v1.ListResponse.objects:type_name -> federator.objects.v1.Object
+	15, // 12: federator.objects.v1.HistoryResponse.versions:type_name -> federator.objects.v1.Version
+	4,  // 13: federator.objects.v1.Version.object:type_name -> federator.objects.v1.Object
+	18, // 14: federator.objects.v1.ListDeletionsResponse.deletions:type_name -> federator.objects.v1.Deletion
+	6,  // 15: federator.objects.v1.Deletion.revision:type_name -> federator.objects.v1.Revision
+	7,  // 16: federator.objects.v1.Objects.Apply:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 17: federator.objects.v1.Objects.ApplyAndPrune:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 18: federator.objects.v1.Objects.Delete:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 19: federator.objects.v1.Objects.ApplyInClusters:input_type -> federator.objects.v1.ChangeRequest
+	7,  // 20: federator.objects.v1.Objects.DeleteInClusters:input_type -> federator.objects.v1.ChangeRequest
+	11, // 21: federator.objects.v1.Objects.List:input_type -> federator.objects.v1.ListRequest
+	13, // 22: federator.objects.v1.Objects.History:input_type -> federator.objects.v1.HistoryRequest
+	16, // 23: federator.objects.v1.Objects.ListDeletions:input_type -> federator.objects.v1.ListDeletionsRequest
+	19, // 24: federator.objects.v1.Objects.Undelete:input_type -> federator.objects.v1.UndeleteRequest
+	0,  // 25: federator.objects.v1.Previews.Judge:input_type -> federator.objects.v1.JudgeRequest
+	0,  // 26: federator.objects.v1.Previews.JudgeInClusters:input_type -> federator.objects.v1.JudgeRequest
+	9,  // 27: federator.objects.v1.Objects.Apply:output_type -> federator.objects.v1.ChangeResponse
+	9,  // 28: federator.objects.v1.Objects.ApplyAndPrune:output_type -> federator.objects.v1.ChangeResponse
+	9,  // 29: federator.objects.v1.Objects.Delete:output_type -> federator.objects.v1.ChangeResponse
+	9,  // 30: federator.objects.v1.Objects.ApplyInClusters:output_type -> federator.objects.v1.ChangeResponse
+	9,  // 31: federator.objects.v1.Objects.DeleteInClusters:output_type -> federator.objects.v1.ChangeResponse
+	12, // 32: federator.objects.v1.Objects.List:output_type -> federator.objects.v1.ListResponse
+	14, // 33: federator.objects.v1.Objects.History:output_type -> federator.objects.v1.HistoryResponse
+	17, // 34: federator.objects.v1.Objects.ListDeletions:output_type -> federator.objects.v1.ListDeletionsResponse
+	9,  // 35: federator.objects.v1.Objects.Undelete:output_type -> federator.objects.v1.ChangeResponse
+	2,  // 36: federator.objects.v1.Previews.Judge:output_type -> federator.objects.v1.Preview
+	2,  // 37: federator.objects.v1.Previews.JudgeInClusters:output_type -> federator.objects.v1.Preview
+	27, // [27:38] is the sub-list for method output_type
+	16, // [16:27] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_federator_objects_v1_objects_proto_init() }
@@ -1387,7 +1686,7 @@ func file_federator_objects_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_objects_v1_objects_proto_rawDesc), len(file_federator_objects_v1_objects_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

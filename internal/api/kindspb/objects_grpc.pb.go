@@ -26,6 +26,8 @@ const (
 	Objects_DeleteInClusters_FullMethodName = "/federator.objects.v1.Objects/DeleteInClusters"
 	Objects_List_FullMethodName             = "/federator.objects.v1.Objects/List"
 	Objects_History_FullMethodName          = "/federator.objects.v1.Objects/History"
+	Objects_ListDeletions_FullMethodName    = "/federator.objects.v1.Objects/ListDeletions"
+	Objects_Undelete_FullMethodName         = "/federator.objects.v1.Objects/Undelete"
 )
 
 // ObjectsClient is the client API for Objects service.
@@ -50,6 +52,10 @@ type ObjectsClient interface {
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
 	// History returns the versions of an object that the region has kept, whichever region wrote them.
 	History(ctx context.Context, in *HistoryRequest, opts ...grpc.CallOption) (*HistoryResponse, error)
+	// ListDeletions returns the newest deletions by operators that the region's history has.
+	ListDeletions(ctx context.Context, in *ListDeletionsRequest, opts ...grpc.CallOption) (*ListDeletionsResponse, error)
+	// Undelete applies what one deletion has removed, as one change. It skips the objects that were written again since.
+	Undelete(ctx context.Context, in *UndeleteRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
 }
 
 type objectsClient struct {
@@ -130,6 +136,26 @@ func (c *objectsClient) History(ctx context.Context, in *HistoryRequest, opts ..
 	return out, nil
 }
 
+func (c *objectsClient) ListDeletions(ctx context.Context, in *ListDeletionsRequest, opts ...grpc.CallOption) (*ListDeletionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListDeletionsResponse)
+	err := c.cc.Invoke(ctx, Objects_ListDeletions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *objectsClient) Undelete(ctx context.Context, in *UndeleteRequest, opts ...grpc.CallOption) (*ChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeResponse)
+	err := c.cc.Invoke(ctx, Objects_Undelete_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ObjectsServer is the server API for Objects service.
 // All implementations must embed UnimplementedObjectsServer
 // for forward compatibility.
@@ -152,6 +178,10 @@ type ObjectsServer interface {
 	List(context.Context, *ListRequest) (*ListResponse, error)
 	// History returns the versions of an object that the region has kept, whichever region wrote them.
 	History(context.Context, *HistoryRequest) (*HistoryResponse, error)
+	// ListDeletions returns the newest deletions by operators that the region's history has.
+	ListDeletions(context.Context, *ListDeletionsRequest) (*ListDeletionsResponse, error)
+	// Undelete applies what one deletion has removed, as one change. It skips the objects that were written again since.
+	Undelete(context.Context, *UndeleteRequest) (*ChangeResponse, error)
 	mustEmbedUnimplementedObjectsServer()
 }
 
@@ -182,6 +212,12 @@ func (UnimplementedObjectsServer) List(context.Context, *ListRequest) (*ListResp
 }
 func (UnimplementedObjectsServer) History(context.Context, *HistoryRequest) (*HistoryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method History not implemented")
+}
+func (UnimplementedObjectsServer) ListDeletions(context.Context, *ListDeletionsRequest) (*ListDeletionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDeletions not implemented")
+}
+func (UnimplementedObjectsServer) Undelete(context.Context, *UndeleteRequest) (*ChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Undelete not implemented")
 }
 func (UnimplementedObjectsServer) mustEmbedUnimplementedObjectsServer() {}
 func (UnimplementedObjectsServer) testEmbeddedByValue()                 {}
@@ -330,6 +366,42 @@ func _Objects_History_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Objects_ListDeletions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListDeletionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ObjectsServer).ListDeletions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Objects_ListDeletions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ObjectsServer).ListDeletions(ctx, req.(*ListDeletionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Objects_Undelete_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UndeleteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ObjectsServer).Undelete(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Objects_Undelete_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ObjectsServer).Undelete(ctx, req.(*UndeleteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Objects_ServiceDesc is the grpc.ServiceDesc for Objects service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -364,6 +436,14 @@ var Objects_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "History",
 			Handler:    _Objects_History_Handler,
+		},
+		{
+			MethodName: "ListDeletions",
+			Handler:    _Objects_ListDeletions_Handler,
+		},
+		{
+			MethodName: "Undelete",
+			Handler:    _Objects_Undelete_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
