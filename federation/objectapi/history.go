@@ -2,6 +2,7 @@ package objectapi
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/federator/federator/catalog"
@@ -17,28 +18,49 @@ func (o *Service) History(_ context.Context, r *kindspb.HistoryRequest) (*kindsp
 	if err != nil {
 		return nil, err
 	}
-	if k.PerCluster {
-		return nil, apierror.Unmet("NO_HISTORY", "earlier versions of %s are not kept; see who changed one with: federator audit", k.Plural)
-	}
 	s := o.Store()
-	versions := s.versions(catalog.ObjectKey{Kind: k.StoredAs, Name: r.GetName()})
+	c := &Change{Object: kinds.Object{Kind: k, Name: r.GetName()}}
+	if k.PerCluster {
+		if c.Cluster, err = s.Cluster(r.GetCluster()); err != nil {
+			return nil, err
+		}
+	}
+	versions := s.versions(c.historyKey())
 	if len(versions) == 0 {
-		return nil, o.noHistory(k, r.GetName())
+		return nil, o.noHistory(k, c.id())
 	}
 	out := &kindspb.HistoryResponse{}
 	for i, v := range versions {
-		object := &kindspb.Object{Kind: k.Name, Name: v.Name, Revision: revisionOf(v)}
+		object := &kindspb.Object{Kind: k.Name, Name: c.Name, Cluster: c.Cluster, Revision: revisionOf(v)}
 		if v.Version.Generation == r.GetSpecOf() {
-			for _, l := range o.handlerOf(k).List(s, k, Stored{Objects: []*catalog.Object{v}}) {
-				if l.Stored != nil && l.Name == v.Name {
-					object.Spec = l.Spec
-				}
-			}
+			object.Spec = o.specOf(k, v)
 		}
 		lost := i+1 < len(versions) && versions[i+1].Version.Generation == v.Version.Generation
 		out.Versions = append(out.Versions, &kindspb.Version{Object: object, Deleted: v.Deleted, Lost: lost})
 	}
 	return out, nil
+}
+
+// historyKey returns the key under which the region keeps the versions of the object.
+func (c *Change) historyKey() catalog.ObjectKey {
+	if !c.Kind.PerCluster {
+		return c.Key()
+	}
+	return catalog.ObjectKey{Kind: state.KindService, Name: c.Cluster + "/" + c.Name}
+}
+
+// specOf returns the spec that users see of a stored version, or nil if it has none.
+func (o *Service) specOf(k *kinds.Kind, v *catalog.Object) []byte {
+	from := Stored{Objects: []*catalog.Object{v}}
+	if set := new(catalog.EndpointSet); k.PerCluster && json.Unmarshal(v.Spec, set) == nil {
+		from.Sets = append(from.Sets, set)
+	}
+	for _, l := range o.handlerOf(k).List(o.Store(), k, from) {
+		if k.PerCluster || l.Stored != nil && l.Name == v.Name {
+			return l.Spec
+		}
+	}
+	return nil
 }
 
 // versions returns the overwritten versions of an object and the current one, oldest first.
@@ -55,12 +77,12 @@ func (s *Store) versions(key catalog.ObjectKey) (all []*catalog.Object) {
 }
 
 // noHistory returns the error for an object of which no version is stored.
-func (o *Service) noHistory(k *kinds.Kind, name string) error {
-	all := o.everything(k, true)
+func (o *Service) noHistory(k *kinds.Kind, id ID) error {
+	all, name := o.everything(k, true), id.Name
 	i := slices.IndexFunc(all, func(l Listed) bool { return l.Name == name })
 	switch {
-	case i < 0:
-		return objectNotFound(k, ID{Name: name}, all)
+	case i < 0 || k.PerCluster:
+		return objectNotFound(k, id, all)
 	case all[i].Cluster != "":
 		return apierror.Unmet("NO_HISTORY", "%s was written with kubectl in cluster %s, so only that cluster knows who changed it",
 			k.Ref(name), all[i].Cluster)

@@ -164,6 +164,10 @@ func (c *change) log(cmd Command) {
 	if target == "" {
 		return
 	}
+	// The first audited command of each day expires the history, because that walks all of it.
+	if n := len(c.State.audit); n > 0 && !c.State.audit[n-1].Time.Truncate(brief.Day).Equal(c.meta.Time.Truncate(brief.Day)) {
+		c.expireServices()
+	}
 	c.auditSeq++
 	c.State.audit = append(c.State.audit, AuditEntry{
 		Seq: c.auditSeq, Time: c.meta.Time, Actor: c.meta.Actor, From: c.meta.From,

@@ -26,9 +26,6 @@ type Overwritten struct {
 	Conflict bool `json:"conflict,omitempty"`
 }
 
-// History returns the overwritten versions of an object, oldest first.
-func (s *State) History(key catalog.ObjectKey) []Overwritten { return slices.Clone(s.history[key]) }
-
 // Conflicts returns the lost concurrent writes of all objects, by object.
 func (s *State) Conflicts() map[catalog.ObjectKey][]Overwritten {
 	out := map[catalog.ObjectKey][]Overwritten{}

@@ -24,6 +24,10 @@ type PutSets struct {
 	// Replaces lets the upserts replace the sets of another source, except those of "api". The publisher
 	// needs it for a service with several sources, whose merged set belongs to the first source that has the service.
 	Replaces bool `json:"replaces,omitempty"`
+	// History records the changes of the source "api" in [State.History]. Once its protocol is in force, all of them are recorded.
+	History bool `json:"history,omitempty"`
+	// OnlyNew fails the command with [ErrConflict] if one of the upserts exists.
+	OnlyNew bool `json:"onlyNew,omitempty"`
 }
 
 func (*PutSets) kind() Type { return TypePutSets }
@@ -33,6 +37,9 @@ func (*PutSets) audit() (target, detail string) { return "", "" }
 // requiredProtocol returns the protocol of the newest field that the command sets. The checks go from the newest protocol to the
 // oldest, so the first match decides for a set.
 func (p *PutSets) requiredProtocol() int {
+	if p.History || p.OnlyNew {
+		return raftprotocol.SignedVersions
+	}
 	if slices.ContainsFunc(p.Upserts, func(set catalog.EndpointSet) bool { return set.KeptName() != "" }) {
 		return raftprotocol.Handover
 	}
@@ -97,11 +104,18 @@ func (p *PutSets) apply(c *change) (any, error) {
 	if err := checkLeaseTerm(cluster, p.Term); err != nil {
 		return nil, err
 	}
+	keepsHistory := p.Source == catalog.SourceAPI && (p.History || c.about.Protocol >= raftprotocol.SignedVersions)
 	for _, set := range p.Upserts { // a copy, so that one set does not retain all sets of its command
+		if p.OnlyNew && c.Set(set.SetKey) != nil {
+			return nil, ErrConflict.withf("service %s was written meanwhile; repeat the command", set.Service)
+		}
 		if old := c.Set(set.SetKey); p.Replaces && old != nil && old.Source != "api" {
 			c.replaceSet(&set)
 		} else if err := c.putSet(&set); err != nil {
 			return nil, err
+		}
+		if keepsHistory {
+			c.recordService(set.SetKey, false)
 		}
 	}
 	for _, name := range p.Deletes {
@@ -111,6 +125,9 @@ func (p *PutSets) apply(c *change) (any, error) {
 		}
 		c.drop(setKey(key))
 		c.drop(healthKey(key))
+		if keepsHistory {
+			c.recordService(key, true)
+		}
 	}
 	return nil, nil
 }

@@ -119,10 +119,7 @@ func (s *State) clone() *State {
 		c.records[kind] = maps.Clone(records)
 	}
 	c.tombstones = maps.Clone(s.tombstones)
-	c.history = make(map[catalog.ObjectKey][]Overwritten, len(s.history))
-	for key, lost := range s.history {
-		c.history[key] = slices.Clone(lost)
-	}
+	c.history = maps.Clone(s.history)
 	c.droppedTombstones, c.seen = s.droppedTombstones.clone(), s.seen.clone()
 	c.allAckedAt, c.secrets = maps.Clone(s.allAckedAt), maps.Clone(s.secrets)
 	c.tokens, c.registry = maps.Clone(s.tokens), maps.Clone(s.registry)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/limits"
 	"github.com/federator/federator/federation/objectapi"
@@ -78,7 +79,11 @@ func deleteServices(ctx context.Context, store *objectapi.Store, changes []*obje
 			}
 			diff.Deletes = append(diff.Deletes, catalog.SetKey{Cluster: cluster, Service: name})
 		}
-		return staticServices{store}.putSets(ctx, cluster, diff)
+		s := staticServices{store}
+		if !s.keepsHistory() {
+			changes[0].Warnings = []string{"deleted services cannot be brought back from the history until every replica is upgraded"}
+		}
+		return s.putSets(ctx, cluster, diff)
 	})
 }
 
@@ -142,6 +147,10 @@ func (s staticServices) refusalWarnings(cluster string, desired []catalog.Endpoi
 	return brief.Most(out, maxListedExports)
 }
 
+func (s staticServices) keepsHistory() bool {
+	return s.Known.MayUse(raftprotocol.SignedVersions, s.About().Protocol)
+}
+
 // putSets writes the changes, followed by an entry in the audit trail.
 func (s staticServices) putSets(ctx context.Context, cluster string, c source.Changes) error {
 	var deletes []catalog.ServiceName
@@ -153,13 +162,14 @@ func (s staticServices) putSets(ctx context.Context, cluster string, c source.Ch
 	for i := range c.Upserts {
 		names = append(names, c.Upserts[i].Service.String())
 	}
+	history := s.keepsHistory()
 	for _, part := range batches(c.Upserts) {
-		if _, err := s.Propose(ctx, &state.PutSets{Cluster: cluster, Source: sourceAPI, Upserts: part}); err != nil {
+		if _, err := s.Propose(ctx, &state.PutSets{Cluster: cluster, Source: sourceAPI, Upserts: part, History: history}); err != nil {
 			return err
 		}
 	}
 	if len(deletes) > 0 {
-		if _, err := s.Propose(ctx, &state.PutSets{Cluster: cluster, Source: sourceAPI, Deletes: deletes}); err != nil {
+		if _, err := s.Propose(ctx, &state.PutSets{Cluster: cluster, Source: sourceAPI, Deletes: deletes, History: history}); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,7 @@ func (c commands) historyCmd() *cobra.Command {
 		Short: "Show who changed an object, or print an earlier version",
 		Long: `List the current version of an object and the ten before it, with the operator and the region
 that wrote each. That includes the writes of other regions, and works for a deleted object too.
+Only its own region has the history of a static service.
 
 With --revision, print that version as a document that "federator apply -f FILE" accepts.`,
 		Example: `  federator history policy shop/checkout
@@ -53,6 +54,7 @@ With --revision, print that version as a document that "federator apply -f FILE"
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&s.namespace, "namespace", "n", "", "the namespace of a name that has none")
+	flags.StringVar(&s.cluster, "cluster", "", "the cluster of a static service (default: the agent's)")
 	flags.StringVar(&wanted, "revision", "", "print this version: NUMBER, or NUMBER@REGION if several regions wrote that number")
 	return cmd
 }
@@ -77,7 +79,7 @@ func parseRevision(text string) (revision, error) {
 
 func (c commands) history(ctx context.Context, o kinds.Object, specOf uint64) (versions []*kindspb.Version, err error) {
 	err = c.call(ctx, func(ctx context.Context, agent kindspb.ObjectsClient) error {
-		response, err := agent.History(ctx, &kindspb.HistoryRequest{Kind: o.Kind.Name, Name: o.Name, SpecOf: specOf})
+		response, err := agent.History(ctx, &kindspb.HistoryRequest{Kind: o.Kind.Name, Name: o.Name, Cluster: o.Cluster, SpecOf: specOf})
 		versions = response.GetVersions()
 		return err
 	})
@@ -169,7 +171,7 @@ func (c commands) printRevision(o kinds.Object, versions []*kindspb.Version, r r
 	case len(v.GetObject().GetSpec()) == 0:
 		return fmt.Errorf("revision %d of %s cannot be written as a document", r.generation, o)
 	}
-	o.Spec = v.GetObject().GetSpec()
+	o.Cluster, o.Spec = v.GetObject().GetCluster(), v.GetObject().GetSpec()
 	exported, err := o.Exported(v.GetObject().GetRevision().GetWritten().AsTime(), "")
 	if err != nil {
 		return err

@@ -86,10 +86,6 @@ func TestHistoryPrintsEveryKindAsGetDoes(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
 	a.succeeds(everyKind(a), "apply -f -")
 	for ref := range strings.FieldsSeq(a.succeeds(noStdin, "get all -o name")) {
-		if strings.HasPrefix(ref, "staticservice/") {
-			a.fails(noStdin, "history "+ref, "federator audit")
-			continue
-		}
 		want := a.succeeds(noStdin, "get "+ref+" -o yaml")
 		if diff := cmp.Diff(want, a.succeeds(noStdin, "history "+ref+" --revision 1")); diff != "" {
 			t.Errorf("%s:\n%s", ref, diff)

@@ -87,12 +87,13 @@ func TestWriteThatRaftRefusesChangesNothing(t *testing.T) {
 	}
 }
 
-// Each command changes only one object, because checkout is unchanged in the second. So the region must not move to batchProtocol,
+// Each command changes only one object, because the gate is unchanged in the second. So the region must not move to batchProtocol,
 // which would prevent a downgrade.
 func TestApplyOfOneObjectAllowsDowngrade(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
-	a.succeeds(checkoutService, "apply -f -")
-	a.succeeds(checkoutService+document("ResolutionPolicy", "default", "{}"), "apply -f -")
+	gate := document("DrillGate", "payments", "{operators: [alice]}")
+	a.succeeds(gate, "apply -f -")
+	a.succeeds(gate+document("ResolutionPolicy", "default", "{}"), "apply -f -")
 	a.node.Read(func(st *state.State) {
 		if st.About().Protocol >= batchProtocol {
 			t.Errorf("protocol %d is in force, want less than %d", st.About().Protocol, batchProtocol)
