@@ -57,17 +57,18 @@ func (r *Replica) ingressFeatures() []feature.Feature {
 	}
 	keySets := ingresscheck.KeySetConfig{Gateway: r.ingress.Store.Gateway, Siblings: connectSiblings, Caller: xdsserver.CallerOf}
 	challenges := acme.New(acme.Config{
-		Self:     r.info.Replica,
-		Zone:     r.cfg.PublicDNS,
-		Catalog:  r.catalog,
-		Table:    r.publicZone.Records,
-		Gateways: r.ingress.Store.Gateways,
-		Raft:     r.region,
-		Vault:    keystore.UpdateKeys{Store: r.keystore, Region: r.region},
-		Caller:   provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}.Meta,
-		Replicas: r.members.All,
-		Connect:  r.peers.Client,
-		Log:      r.log,
+		Self:       r.info.Replica,
+		Zone:       r.cfg.PublicDNS,
+		Catalog:    r.catalog,
+		Table:      r.publicZone.Records,
+		Gateways:   r.ingress.Store.Gateways,
+		Raft:       r.region,
+		Vault:      keystore.UpdateKeys{Store: r.keystore, Region: r.region},
+		Caller:     provenance.Callers{Replica: r.info.Replica.Name, Tracker: r.provenance}.Meta,
+		Provenance: r.provenance,
+		Replicas:   r.members.All,
+		Connect:    r.peers.Client,
+		Log:        r.log,
 	})
 	return []feature.Feature{
 		ingresscheck.Feature(gateways, expiries, r.ready.Loaded),

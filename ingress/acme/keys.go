@@ -9,14 +9,17 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/ingress/zonerecords"
 	"github.com/federator/federator/internal/api/acmepb"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/peering/rpc"
 )
 
 const (
@@ -35,8 +38,17 @@ type key struct {
 // describe leaves the secret out.
 func (k key) describe() *acmepb.Key {
 	name := zonerecords.ParseKeyName(k.Name)
-	return &acmepb.Key{Namespace: name.Namespace, Name: name.Name, Cluster: name.Cluster, TsigName: k.Name, Created: timestamppb.New(k.Created)}
+	created := k.Created.Truncate(time.Second)
+	return &acmepb.Key{Namespace: name.Namespace, Name: name.Name, Cluster: name.Cluster, TsigName: k.Name, Created: timestamppb.New(created)}
 }
+
+func (k key) credential() provenance.Credential {
+	name := zonerecords.ParseKeyName(k.Name)
+	return provenance.ACMEKey(name.Namespace, name.Name, k.Secret)
+}
+
+// isRevoked reports whether a key was deleted. The vault has such a key again after a restore.
+func (s *Service) isRevoked(k key) bool { return s.Provenance.IsRevokedACMEKey(k.credential()) }
 
 func indexOf(keys []key, name string) int {
 	return slices.IndexFunc(keys, func(k key) bool { return k.Name == name })
@@ -64,17 +76,19 @@ func (s *Service) keys() (keys []key, generation uint64, err error) {
 	return keys, generation, nil
 }
 
-// secretOf returns nil for an unknown key.
-func (s *Service) secretOf(name string) []byte {
+// find returns the zero value for a key that is unknown or revoked.
+func (s *Service) find(name string) key {
 	keys, _, _ := s.keys() // check reports a secret that cannot be opened
-	if i := indexOf(keys, name); i >= 0 {
-		return keys[i].Secret
+	if i := indexOf(keys, name); i >= 0 && !s.isRevoked(keys[i]) {
+		return keys[i]
 	}
-	return nil
+	return key{}
 }
 
-// changeKeys writes the audit entry first, so that no change is without one.
-func (s *Service) changeKeys(ctx context.Context, entry *state.Audit, change func([]key) ([]key, error)) error {
+func (s *Service) secretOf(name string) []byte { return s.find(name).Secret }
+
+// changeKeys writes the audit entry first, so that no change is without one. It also drops the revoked keys.
+func (s *Service) changeKeys(ctx context.Context, by state.Meta, entry *state.Audit, change func([]key) ([]key, error)) error {
 	for audited := false; ; audited = true {
 		if err := s.Raft.CatchUp(ctx); err != nil {
 			return apierror.Refused(err)
@@ -83,16 +97,16 @@ func (s *Service) changeKeys(ctx context.Context, entry *state.Audit, change fun
 		if err != nil {
 			return apierror.Unmet("LOCKED", "this replica cannot unseal the keys: %v; if it has just joined, try again in a few seconds", err)
 		}
-		if keys, err = change(slices.Clone(keys)); err != nil {
+		if keys, err = change(slices.DeleteFunc(slices.Clone(keys), s.isRevoked)); err != nil {
 			return err
 		}
 		content, _ := json.Marshal(keys) // it has only texts and times
 		write, err := s.Vault.Seal(content, generation)
 		if err == nil && !audited {
-			_, err = s.Raft.Propose(ctx, s.Caller(ctx), entry)
+			_, err = s.Raft.Propose(ctx, by, entry)
 		}
 		if err == nil {
-			_, err = s.Raft.Propose(ctx, s.Caller(ctx), write)
+			_, err = s.Raft.Propose(ctx, by, write)
 		}
 		if !errors.Is(err, state.ErrConflict) {
 			return apierror.Refused(err)
@@ -122,9 +136,13 @@ func (k keysServer) Create(ctx context.Context, r *acmepb.KeyRequest) (*acmepb.K
 	if k.service.Zone.Zone == "" {
 		return nil, apierror.Unmet("NO_ZONE", "this replica has no public zone; set publicDNS.zone and publicDNS.updateListen in its configuration")
 	}
-	created := key{Name: name.String(), Secret: make([]byte, secretBytes), Created: time.Now().UTC().Truncate(time.Second)}
+	created := key{Name: name.String(), Secret: make([]byte, secretBytes), Created: k.service.Provenance.Now().UTC()}
 	_, _ = rand.Read(created.Secret) // it never fails
-	err = k.service.changeKeys(ctx, &state.Audit{Action: "acme-key-create", Target: created.Name}, func(keys []key) ([]key, error) {
+	if err := k.service.Provenance.CheckCreator(ctx); err != nil {
+		return nil, rpc.Error(codes.PermissionDenied, rpc.ReasonNotAllowed, err.Error())
+	}
+	by := k.service.Caller(ctx)
+	err = k.service.changeKeys(ctx, by, &state.Audit{Action: "acme-key-create", Target: created.Name}, func(keys []key) ([]key, error) {
 		switch {
 		case indexOf(keys, created.Name) >= 0:
 			return nil, apierror.Unmet("EXISTS", "key %s/%s exists, and its secret cannot be shown again; choose another name, "+
@@ -132,7 +150,8 @@ func (k keysServer) Create(ctx context.Context, r *acmepb.KeyRequest) (*acmepb.K
 		case len(keys) >= maxKeys:
 			return nil, apierror.Unmet("LIMIT", "the region has %d keys, which is the limit; delete one", maxKeys)
 		}
-		return append(keys, created), nil
+		const renewed = false
+		return append(keys, created), apierror.Refused(k.service.Provenance.Record(ctx, by, created.credential(), renewed))
 	})
 	if err != nil {
 		return nil, err
@@ -149,7 +168,7 @@ func (k keysServer) List(context.Context, *acmepb.ListKeysRequest) (*acmepb.List
 		return nil, apierror.Unmet("LOCKED", "this replica cannot unseal the keys: %v; see federator check", err)
 	}
 	answer := &acmepb.ListKeysResponse{}
-	answer.Keys = lists.Map(keys, key.describe)
+	answer.Keys = lists.Map(slices.DeleteFunc(slices.Clone(keys), k.service.isRevoked), key.describe)
 	return answer, nil
 }
 
@@ -159,18 +178,23 @@ func (k keysServer) Delete(ctx context.Context, r *acmepb.KeyRequest) (deleted *
 	if err != nil {
 		return nil, err
 	}
-	err = k.service.changeKeys(ctx, &state.Audit{Action: "acme-key-delete", Target: name.String()}, func(keys []key) ([]key, error) {
+	by := k.service.Caller(ctx)
+	err = k.service.changeKeys(ctx, by, &state.Audit{Action: "acme-key-delete", Target: name.String()}, func(keys []key) ([]key, error) {
 		i := indexOf(keys, name.String())
-		if i < 0 {
+		switch {
+		case deleted != nil: // an earlier attempt has revoked it
+			return keys, nil
+		case i < 0:
 			known := lists.Map(keys, func(other key) string { return other.Name })
 			return nil, apierror.Missing("key", name.String(), known)
 		}
 		deleted = keys[i].describe()
-		return slices.Delete(keys, i, i+1), nil
+		err := k.service.Provenance.RevokeACMEKey(ctx, by, keys[i].credential())
+		return slices.Delete(keys, i, i+1), apierror.Refused(err)
 	})
 	if err != nil {
 		return nil, err
 	}
 	removeAll := func([]zonerecords.Challenge) []zonerecords.Challenge { return nil }
-	return deleted, apierror.Refused(k.service.changeChallenges(ctx, k.service.Caller(ctx), name, removeAll))
+	return deleted, apierror.Refused(k.service.changeChallenges(ctx, by, name, removeAll))
 }

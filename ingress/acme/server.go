@@ -184,12 +184,16 @@ func (s *Service) update(ctx context.Context, key zonerecords.KeyName, from stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	verifiedWith := s.secretOf(key.String())
+	signing := s.find(key.String())
+	refusal := s.Provenance.CheckACMEKey(signing.credential(), signing.Created) // first, because it may wait for another region
 	if err := s.Raft.CatchUp(ctx); err != nil {
 		return rcodeError{dns.RcodeServerFailure, err}
 	}
-	if verifiedWith == nil || !bytes.Equal(verifiedWith, s.secretOf(key.String())) {
+	if signing.Secret == nil || !bytes.Equal(signing.Secret, s.secretOf(key.String())) {
 		return errors.New("the key has been deleted")
+	}
+	if refusal != nil {
+		return refusal
 	}
 	var added *zonerecords.Challenge
 	for _, e := range edits {

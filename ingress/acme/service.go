@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/publiczone"
+	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/ingress"
@@ -45,6 +46,8 @@ type Config struct {
 	Vault    Vault
 	// Caller names the operator of a call, for the audit trail.
 	Caller func(context.Context) state.Meta
+	// Provenance revokes and suspends keys.
+	Provenance *provenance.Tracker
 	// Replicas returns those of all regions, and Connect a connection to one that stays open.
 	Replicas func() []catalog.Replica
 	Connect  func(catalog.Replica) (*grpc.ClientConn, error)

@@ -54,9 +54,13 @@ func (s *Service) changeChallenges(
 	}
 }
 
-// removeExpired deletes the values that readers already ignore.
+// removeExpired deletes the values that readers already ignore, and the revoked keys, which would outlive their revocations.
 func (s *Service) removeExpired(ctx context.Context) error {
 	keys, _, err := s.keys()
+	if slices.ContainsFunc(keys, s.isRevoked) {
+		entry := &state.Audit{Action: "acme-key-delete", Target: "revoked keys"}
+		err = s.changeKeys(ctx, s.Raft.Meta(), entry, func(valid []key) ([]key, error) { return valid, nil })
+	}
 	unchanged := func(living []zonerecords.Challenge) []zonerecords.Challenge { return living }
 	for _, k := range keys {
 		err = cmp.Or(err, s.changeChallenges(ctx, s.Raft.Meta(), zonerecords.ParseKeyName(k.Name), unchanged))

@@ -105,6 +105,8 @@ func (a *Admission) Redeem(ctx context.Context, j enroll.Admission) error {
 	// Record which credentials the replica derives from. A token that derives from a stolen (tainted) CA is refused.
 	if err := a.Provenance.Redeem(ctx, joinMeta(j), t, j.Replica); errors.Is(err, provenance.ErrTainted) {
 		return fmt.Errorf("%w (%w)", enroll.ErrUnknownToken, err)
+	} else if _, isSuspended := errors.AsType[*provenance.Suspension](err); isSuspended {
+		return enroll.FromCode(enroll.Code(enroll.ErrUnknownToken), err.Error())
 	} else if err != nil {
 		return consensus.EnrollError(err)
 	}

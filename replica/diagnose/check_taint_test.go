@@ -113,6 +113,22 @@ var _ = registerCases(
 		wantText: "federator ca keep replica/eu-central/x. Only if it is not, run in region eu-central: federator leave x --compromised",
 	},
 	problemCase{
+		name: "a deleted operator has created an ACME key",
+		setup: func(v *View) {
+			v.rotations().Tainted.Suspended = []provenance.Suspension{{Credential: "acme/shop/lego/01", Operator: "ada", Region: "eu-central"}}
+		},
+		want:     []finding{{Severity: "error", Code: "credential-suspended", Subject: "acme/shop/lego/01"}},
+		wantText: "ca keep acme/shop/lego/01; if it is not, run in the key's cluster: federator ingress acme-key delete shop/lego",
+	},
+	problemCase{
+		name: "a deleted operator has admitted a replica",
+		setup: func(v *View) {
+			v.rotations().Tainted.Suspended = []provenance.Suspension{{Credential: "replica/eu-central/x", Operator: "ada", Region: "eu-central"}}
+		},
+		want:     []finding{{Severity: "error", Code: "replica-unapproved", Subject: "replica/eu-central/x"}},
+		wantText: "federator ca keep replica/eu-central/x; if it is not, run in region eu-central: federator leave x --compromised",
+	},
+	problemCase{
 		name:     "tainted credentials made changes",
 		setup:    func(v *View) { v.rotations().Tainted.Changes = 3 },
 		want:     []finding{{Severity: "info", Code: "tainted-changes", Subject: "region us-west"}},

@@ -855,11 +855,13 @@ func writeCases() []problemCase {
 				v.Objects = append(v.Objects, o)
 				return o
 			}
-			write(catalog.KindOperator, "ann", 72*time.Hour)
-			write(catalog.KindOperator, "cy", 48*time.Hour).Deleted = true
-			write(catalog.KindOperator, "eve", 47*time.Hour)
+			v.About.Protocol = state.Protocol
+			write(catalog.KindDeparture, "before", 3*time.Hour)
+			write(catalog.KindOperator, "cy", 2*time.Hour).Deleted = true
+			write(catalog.KindDeparture, "after", time.Hour)
+			write(catalog.KindOperator, "eve", time.Hour) // which is suspended instead
 		},
-		want:     []finding{{Severity: "warning", Code: "write-after-deletion", Subject: "operator/eve"}},
+		want:     []finding{{Severity: "warning", Code: "write-after-deletion", Subject: "departure/after"}},
 		wantText: "operator cy wrote it in region eu-central",
 	}, {
 		name: "an evacuation that has ended is dated in the future",

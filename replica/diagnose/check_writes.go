@@ -8,12 +8,14 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/maintenance"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/lostwrites"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/peering/token"
 )
 
 var (
@@ -87,7 +89,9 @@ func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 	}
 	for _, o := range v.Objects {
 		written := time.Unix(0, o.Version.HLC)
-		if o.Deleted || o.Kind == catalog.KindProvenance || o.Kind != catalog.KindOperator && v.Now.Sub(written) > warnOfLostWritesFor {
+		// Credentials are suspended instead, unless a replica of release 0.8 took part.
+		isSuspended := (o.Kind == catalog.KindOperator || o.Kind == token.KindMachine) && v.About.Protocol >= raftprotocol.SignedVersions
+		if o.Deleted || o.Kind == catalog.KindProvenance || isSuspended || v.Now.Sub(written) > warnOfLostWritesFor {
 			continue
 		}
 		writer, err := identity.ParseIDString(o.Actor)

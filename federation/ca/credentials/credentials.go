@@ -72,7 +72,7 @@ func (s *Service) recordCreator(ctx context.Context, c provenance.Credential, re
 }
 
 // grantFor returns the grant for a new certificate of an operator, and records the caller as its creator. The grant is a random
-// ID in both the certificate and the role. A renewal keeps it. If the role changes, or was revoked or tainted, a new grant
+// ID in both the certificate and the role. A renewal keeps it. If the role changes, or was revoked, tainted or suspended, a new grant
 // invalidates the operator's earlier certificates. So a grant has only ever one role, and a demotion is as final as a deletion.
 func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey, wanted catalog.Role) (string, error) {
 	if err := s.MayCreate(ctx); err != nil {
@@ -85,7 +85,7 @@ func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey, wanted ca
 	o := s.Find(key.Kind, key.Name)
 	renewed := o != nil && json.Unmarshal(o.Spec, &role) == nil
 	credential := provenance.Operator(key.Name)
-	if renewed && (role.Role != wanted || s.Provenance.IsRevoked(o) || s.Provenance != nil && s.Provenance.IsTainted(credential)) {
+	if renewed && (role.Role != wanted || s.Provenance.IsRevoked(o) || s.Provenance != nil && s.Provenance.Check(credential) != nil) {
 		if err := s.revoke(ctx, o); err != nil {
 			return "", err
 		}
@@ -99,9 +99,9 @@ func (s *Service) grantFor(ctx context.Context, key catalog.ObjectKey, wanted ca
 
 // revoke permanently ends a role or a machine token, and deletes it.
 func (s *Service) revoke(ctx context.Context, credential *catalog.Object) error {
-	if !s.Provenance.IsRevoked(credential) {
-		if _, err := s.Write(ctx, provenance.RevocationKey(credential), struct{}{}); err != nil {
-			return err
+	if s.Provenance != nil {
+		if err := s.Provenance.Revoke(ctx, s.Meta(ctx), credential); err != nil {
+			return apierror.Refused(err)
 		}
 	}
 	_, err := s.Write(ctx, credential.ObjectKey, nil)
@@ -119,7 +119,7 @@ func (s *Service) valid(kind catalog.ObjectKind) []*catalog.Object {
 // maxKept limits the credentials in one "federator ca keep".
 const maxKept = 1000
 
-// Keep makes the caller the creator of credentials, so that they survive a taint of the CA of their original creator.
+// Keep makes the caller the creator of credentials, which ends their suspension, and lets them survive a taint of their first creator.
 func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCAResponse, error) {
 	names := r.GetCredentials()
 	if len(names) == 0 || len(names) > maxKept || r.GetDryRun() || s.Provenance == nil {
@@ -134,10 +134,13 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 		return nil, err
 	}
 	for _, name := range names {
-		isJoinToken := strings.HasPrefix(name, string(provenance.Token(""))) // cannot be kept: a taint revokes all unused ones
-		if isJoinToken || !s.Provenance.Exists(provenance.Credential(name)) {
+		// Keeping a join token only ends its suspension, because a taint revokes all unused ones.
+		c := provenance.Credential(name)
+		_, isSuspended := errors.AsType[*provenance.Suspension](s.Provenance.Check(c))
+		if strings.HasPrefix(name, string(provenance.Token(""))) && !isSuspended || !s.Provenance.Exists(c) {
 			return nil, rpc.Error(codes.NotFound, "NOT_FOUND",
-				fmt.Sprintf("%.300q does not exist, and nothing was changed; expected operator/NAME, machine/ID or replica/REGION/NAME",
+				fmt.Sprintf("%.300q does not exist, and nothing was changed; expected operator/NAME, machine/ID or replica/REGION/NAME, "+
+					"or a name that federator check prints in this region",
 					name))
 		}
 	}

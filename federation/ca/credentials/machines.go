@@ -89,7 +89,7 @@ func (s *Service) closeMachineToken(ctx context.Context, o *catalog.Object) (err
 	var m machinetoken.Record
 	switch s.machineInfo(o).GetState() {
 	case "unused": // a token for one machine: delete it
-		_, err = s.Write(ctx, o.ObjectKey, nil)
+		err = s.revoke(ctx, o)
 	case "open": // a token for a group of machines: let it expire now
 		if err = json.Unmarshal(o.Spec, &m); err == nil {
 			m.Expires = s.Now().UTC().Truncate(time.Second)

@@ -1,7 +1,8 @@
 // Package provenance records which certificates were used to create each credential, and revokes
-// the credentials that descend from a tainted CA, which is one that an operator has declared stolen.
+// the credentials that descend from a tainted CA, which is one that an operator has declared stolen. It also
+// suspends those that an operator has created concurrently with its deletion; see suspension.go.
 //
-// A credential is a join token, a machine token, an operator or a replica. Its [Chain] has a link
+// A credential is a join token, a machine token, an ACME key, an operator or a replica. Its [Chain] has a link
 // for the operator certificate that created it, and all links of that operator's own chain. A
 // replica inherits the chain of its join token, and passes it on to whatever is created through its
 // local socket. Inheritance makes revocation transitive without a search, and independent of
@@ -13,6 +14,7 @@ package provenance
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -98,6 +100,7 @@ const (
 	typeMachine  = "machine"
 	typeOperator = "operator"
 	typeReplica  = "replica"
+	typeACME     = "acme"
 )
 
 // Token names a join token.
@@ -108,6 +111,12 @@ func Machine(id string) Credential { return Credential(typeMachine + "/" + id) }
 
 // Operator names an operator's role and all its certificates.
 func Operator(name string) Credential { return Credential(typeOperator + "/" + name) }
+
+// ACMEKey names one secret of an ACME key. The secret is random, so its hash reveals nothing.
+func ACMEKey(namespace, name string, secret []byte) Credential {
+	hash := sha256.Sum256(secret)
+	return Credential(fmt.Sprintf("%s/%s/%s/%x", typeACME, namespace, name, hash[:8]))
+}
 
 // Replica names a replica.
 func Replica(region, name string) Credential {

@@ -33,7 +33,7 @@ func (t *Tracker) CheckPeer(p rpc.Peer, method string) error {
 }
 
 func (t *Tracker) checkOperator(p rpc.Peer) error {
-	unconfirmed := t.mayLackRevocation(p) // first, because it may wait for the objects of another region
+	unconfirmed := t.mayLackRevocation(p.Issuer, p.Issued) // first, because it may wait for the objects of another region
 	key := catalog.ObjectKey{Kind: catalog.KindOperator, Name: p.ID.Name}
 	stored := t.Members.Catalog.Object(key)
 	role, exists := specOf[catalog.Operator](stored)
@@ -53,7 +53,7 @@ func (t *Tracker) checkOperator(p rpc.Peer) error {
 	case t.IsTainted(Operator(p.ID.Name)):
 		return fmt.Errorf("operator %q is revoked, because a tainted credential created it; an admin creates it again with `federator operator create NAME --role ROLE --out DIR`", p.ID.Name)
 	}
-	return nil
+	return t.Check(Operator(p.ID.Name))
 }
 
 // checkUnderTaint restricts a replica whose CA is stolen but not yet revoked. The thief can sign a certificate for any replica

@@ -17,12 +17,14 @@ const (
 	maxNamed = 50
 )
 
-// Findings lists what an operator must review after a CA was tainted (declared stolen).
+// Findings lists what an operator must review after a CA was tainted (declared stolen), or an operator was deleted.
 type Findings struct {
 	// Replicas joined with a token that a tainted credential created, and are still members.
 	Replicas []TaintedReplica
 	// Changes counts the entries of this region's audit trail that tainted credentials made.
 	Changes int
+	// Suspended credentials stem from a deleted operator.
+	Suspended []Suspension
 }
 
 // TaintedReplica names a replica of [Findings].
@@ -30,6 +32,7 @@ type TaintedReplica struct{ Region, Name string }
 
 // Findings returns what "federator check" reports.
 func (t *Tracker) Findings() (f Findings) {
+	f.Suspended = t.index().suspended()
 	plan := t.Plan()
 	for _, c := range t.tainted(plan) {
 		if region, name := c.replica(); name != "" { // other kinds of credentials have no replica name

@@ -2,10 +2,12 @@ package provenance
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/state"
 )
 
 // An operator's role and a machine token are last-writer-wins objects, so their deletion alone revokes nothing for certain. A region
@@ -17,11 +19,41 @@ import (
 // created again gets a new grant, which no earlier revocation names. The local socket needs no role, so no revocation locks out the
 // last admin.
 //
-// The object has the kind of provenance. Like the role, it then counts only if a trusted region has written it. Release 0.7 passes it
-// on without reading it, and so the revoking region deletes a role or a token that has come back; see [Revoker.deleteRevoked]. The
-// object becomes a tombstone after a day like every orphan, and a tombstone is never dropped before all regions have it.
+// An ACME key is a sealed secret of one region, which a backup or a copy of a disk brings back. Its revocation names the secret's hash.
+//
+// The object has the kind of provenance. Like the role, it then counts only if a trusted region has written it. It becomes a tombstone
+// like every orphan, and that expires, so the revoking region also deletes what has come back; see [Revoker.deleteRevoked].
 
-// RevocationKey returns the key of the object that revokes a role or a machine token. Write it before the credential is deleted.
+// Revoke writes the revocation of a role or a machine token. Call it before the credential is deleted.
+func (t *Tracker) Revoke(ctx context.Context, meta state.Meta, credential *catalog.Object) error {
+	if err := t.Region.CatchUp(ctx); err != nil || t.IsRevoked(credential) {
+		return err
+	}
+	revocation := Credential(RevocationKey(credential).Name)
+	if credential.Kind == catalog.KindOperator {
+		known := t.latestCreations(revocation)
+		if caller, _ := t.caller(ctx); caller == Operator(credential.Name) { // if it changes its own role, this call creates the new one
+			self := t.Members.Self.Region
+			known[self] = max(known[self], t.Now().UnixNano()) + int64(ownDeletionWithin)
+		}
+		if err := t.replace(ctx, meta, (revocation + "/" + Credential(rand.Text())).key(), nil, record{Known: known}); err != nil {
+			return err
+		}
+	}
+	return t.replace(ctx, meta, revocation.key(), nil, struct{}{})
+}
+
+// RevokeACMEKey writes the revocation of an [ACMEKey]. Call it before the key is deleted.
+func (t *Tracker) RevokeACMEKey(ctx context.Context, meta state.Meta, key Credential) error {
+	return t.replace(ctx, meta, ("revoked/" + key).key(), nil, struct{}{})
+}
+
+// IsRevokedACMEKey reports whether an [ACMEKey] was revoked. It accepts a nil receiver.
+func (t *Tracker) IsRevokedACMEKey(key Credential) bool {
+	return t != nil && t.has(("revoked/" + key).key())
+}
+
+// RevocationKey returns the key of the object that revokes a role or a machine token.
 func RevocationKey(credential *catalog.Object) catalog.ObjectKey {
 	role, _ := specOf[catalog.Operator](credential) // a token has no grant
 	return revocationKey(credential.ObjectKey, role.Grant)

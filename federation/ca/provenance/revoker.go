@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -95,9 +96,11 @@ func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog
 	switch tainted := rec.Chain.Tainted(plan); {
 	case isLocalReplica && !writtenHere && r.Exists(c):
 		// A local replica joined through another region. Rewrite its chain here, so that it survives that region's removal.
-		return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, record{Chain: rec.Chain})
+		return r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, record{Chain: rec.Chain, Creations: rec.Creations})
 	case !r.maintains(o.Version.Region):
 		return nil
+	case strings.HasPrefix(o.Name, revokedOperators) && (r.age(o) < catalog.TombstoneLifetime || len(r.latestCreations(c)) > 0):
+		return nil // it decides which of the operator's creations are suspended, also of those that arrive late
 	case isLocalReplica && writtenHere && tainted && (rec.Evicted != nil || r.Exists(c)):
 		return r.evict(ctx, o, rec, name) // a tainted local replica is still registered, or its eviction is unfinished
 	case !isReplica && tainted && r.Exists(c):
@@ -111,11 +114,14 @@ func (r *Revoker) reconcile(ctx context.Context, plan *rotation.Plan, o *catalog
 	return nil
 }
 
-// revoke deletes a token or an operator.
+// revoke deletes a token or an operator, or revokes an ACME key.
 func (r *Revoker) revoke(ctx context.Context, c Credential) error {
 	kind, name := c.split()
 	if kind == typeToken {
 		return r.audited(ctx, c, name, func() error { return r.Region.Write(ctx, &state.RevokeToken{ID: name}) })
+	}
+	if kind == typeACME {
+		return r.audited(ctx, c, name, func() error { return r.RevokeACMEKey(ctx, r.Region.Meta(), c) })
 	}
 	key := catalog.ObjectKey{Kind: catalog.ObjectKind(kind), Name: name}
 	o, _ := r.newest(key)
@@ -123,7 +129,7 @@ func (r *Revoker) revoke(ctx context.Context, c Credential) error {
 		return nil
 	}
 	return r.audited(ctx, c, fmt.Sprint(o.Version), func() error {
-		if err := r.replace(ctx, r.Region.Meta(), RevocationKey(o), nil, record{}); err != nil {
+		if err := r.Revoke(ctx, r.Region.Meta(), o); err != nil {
 			return err
 		}
 		return r.replace(ctx, r.Region.Meta(), key, o, nil)
@@ -169,7 +175,8 @@ func (r *Revoker) evict(ctx context.Context, o *catalog.Object, rec record, name
 	}
 	evicted := eviction{JoinedAt: replica.JoinedAt, HeldCA: isVoter || r.CouldOpenCA(*replica)}
 	if rec.Evicted == nil || evicted.HeldCA && !rec.Evicted.HeldCA { // record the eviction, or that the replica has since held the CA
-		if err := r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, record{Chain: rec.Chain, Evicted: &evicted}); err != nil {
+		rec.Evicted = &evicted
+		if err := r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, rec); err != nil {
 			return err
 		}
 	}

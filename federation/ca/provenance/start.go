@@ -2,13 +2,13 @@ package provenance
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/peering/rpc"
 )
 
 // confirmationWait is how long after a start the calls of operators wait for another region, instead of being refused.
@@ -20,7 +20,7 @@ const confirmationWait = 5 * time.Second
 // treats every start like a restore, and refuses the earlier certificates of operators until another region has sent its objects.
 // One region is enough, because every region stores all revocations. One of several replicas gets its missing writes from Raft, and
 // the only region of a federation has nobody to ask. The local socket works meanwhile, and so do the certificates issued through it.
-// Workloads and machines are not affected.
+// The same holds for ACME keys. Workloads and machines are not affected.
 type Start struct {
 	at        time.Time
 	confirmed chan struct{}
@@ -48,9 +48,9 @@ func (t *Tracker) knowsAllRegions() bool {
 	return current && t.Members.Catalog.Version(t.Members.Self.Region).Compare(stored) >= 0
 }
 
-// mayLackRevocation reports whether a certificate may have been revoked without this replica's knowledge, since its data was copied.
-func (t *Tracker) mayLackRevocation(p rpc.Peer) bool {
-	if p.Issuer == t.Members.Self.Region && p.Issued.After(t.Start.at) || len(t.Members.Others()) == 0 {
+// mayLackRevocation reports whether a credential may have been revoked without this replica's knowledge, since its data was copied.
+func (t *Tracker) mayLackRevocation(issuer string, issued time.Time) bool {
+	if issuer == t.Members.Self.Region && issued.After(t.Start.at) || len(t.Members.Others()) == 0 {
 		return false
 	}
 	select {
@@ -63,6 +63,16 @@ func (t *Tracker) mayLackRevocation(p rpc.Peer) bool {
 	default:
 		return true
 	}
+}
+
+// CheckACMEKey says why an [ACMEKey] of this region must be refused for now, although no revocation is known.
+func (t *Tracker) CheckACMEKey(key Credential, created time.Time) error {
+	self := t.Members.Self.Region
+	if t.mayLackRevocation(self, created) || t.IsFromUnconfirmedBackup(catalog.ObjectVersion{HLC: created.UnixNano()}) {
+		return fmt.Errorf("region %s was restored or its only replica has restarted, and no other region has told it yet whether the key "+
+			"was deleted; wait until one answers, or create another key", self)
+	}
+	return t.Check(key)
 }
 
 // IsFromUnconfirmedBackup reports whether an object may have been deleted since the backup from which the region was restored. That

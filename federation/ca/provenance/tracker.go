@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -33,7 +34,10 @@ type Tracker struct {
 
 // record is the spec of a provenance object.
 type record struct {
-	Chain Chain `json:"chain"`
+	Chain     Chain      `json:"chain"`
+	Creations []creation `json:"creations,omitempty"`
+	// Known is set in the deletion of an operator. It has the result of [Tracker.latestCreations] at that time.
+	Known map[string]int64 `json:"known,omitempty"`
 	// Evicted is set before a tainted replica is removed, so that the keys that it knew are replaced
 	// even if the removal is interrupted.
 	Evicted *eviction `json:"evicted,omitempty"`
@@ -90,39 +94,49 @@ func (t *Tracker) replace(ctx context.Context, meta state.Meta, key catalog.Obje
 	return err
 }
 
-func (t *Tracker) chainOf(c Credential) Chain {
+func (t *Tracker) recordOf(c Credential) record {
 	o, _ := t.newest(c.key())
 	r, _ := specOf[record](o)
-	return r.Chain
+	return r
 }
 
-func (t *Tracker) setChain(ctx context.Context, meta state.Meta, c Credential, chain Chain) error {
+func (t *Tracker) setRecord(ctx context.Context, meta state.Meta, c Credential, r record) error {
 	o, _ := t.newest(c.key())
 	switch old, _ := specOf[record](o); {
-	case slices.Equal(old.Chain, chain):
+	case slices.Equal(old.Chain, r.Chain) && slices.Equal(old.Creations, r.Creations):
 		return nil
-	case len(chain) == 0:
+	case len(r.Chain)+len(r.Creations) == 0:
 		return t.replace(ctx, meta, c.key(), o, nil)
 	}
-	return t.replace(ctx, meta, c.key(), o, record{Chain: chain})
+	return t.replace(ctx, meta, c.key(), o, r)
 }
 
 // IsTainted reports whether a tainted credential created c.
 func (t *Tracker) IsTainted(c Credential) bool {
 	plan := t.Plan()
-	return len(plan.Thefts) > 0 && t.chainOf(c).Tainted(plan) // Thefts lists the taints of CAs
+	return len(plan.Thefts) > 0 && t.recordOf(c).Chain.Tainted(plan) // Thefts lists the taints of CAs
 }
 
-// OfCaller returns the chain that a credential gets if the caller of an operator API creates it now. A remote operator passes on the
-// CA of its certificate, and its own chain. A caller on the local socket (p.Local) passes on this replica's chain.
-func (t *Tracker) OfCaller(ctx context.Context) Chain {
+// caller returns the credential of a remote operator, and its certificate. A caller on the local socket acts as this replica.
+func (t *Tracker) caller(ctx context.Context) (Credential, *rpc.Peer) {
 	if p, _ := rpc.PeerOf(ctx); p.ID.Kind == identity.Operator && p.Local == nil && !p.CA.IsZero() {
-		return Chain{linkOf(p.CA, t.Now())}.with(t.chainOf(Operator(p.ID.Name)))
+		return Operator(p.ID.Name), &p
 	}
-	return t.chainOf(Replica(t.Members.Self.Region, t.Members.Self.Name))
+	return Replica(t.Members.Self.Region, t.Members.Self.Name), nil
 }
 
-// CheckCreator refuses a caller whose own credential is tainted. Such a caller keeps its other
+// OfCaller returns the chain that a credential gets if the caller of an operator API creates it now. The caller passes on its own
+// chain, and a remote operator also the CA of its certificate.
+func (t *Tracker) OfCaller(ctx context.Context) Chain {
+	caller, p := t.caller(ctx)
+	chain := t.recordOf(caller).Chain
+	if p != nil {
+		return chain.with(Chain{linkOf(p.CA, t.Now())})
+	}
+	return chain
+}
+
+// CheckCreator refuses a caller whose own credential is tainted or suspended. Such a caller keeps its other
 // permissions until it is revoked, because it may be the operator who is handling the incident.
 func (t *Tracker) CheckCreator(ctx context.Context) error {
 	p, _ := rpc.PeerOf(ctx)
@@ -133,27 +147,46 @@ func (t *Tracker) CheckCreator(ctx context.Context) error {
 	case t.OfCaller(ctx).Tainted(plan):
 		return fmt.Errorf("replica %s joined with a token that a tainted credential created, and cannot create credentials; use another replica, and see federator check", t.Members.Self.Name)
 	}
-	return nil
+	caller, _ := t.caller(ctx)
+	return t.Check(caller)
 }
 
 // Record records that the caller creates a credential. It must succeed before the credential is written. If
 // renewed is set, the earlier creators stay on record, because their certificates for the same operator remain valid.
 func (t *Tracker) Record(ctx context.Context, meta state.Meta, c Credential, renewed bool) error {
-	chain := t.OfCaller(ctx)
-	if renewed {
-		chain = chain.with(t.chainOf(c))
-	}
-	return t.setChain(ctx, meta, c, chain)
+	return t.setCreators(ctx, meta, c, record{Chain: t.OfCaller(ctx), Creations: t.creationsOfCaller(ctx)}, renewed)
 }
 
-// Redeem passes the chain of a join token on to the replica that uses it, before the replica is
-// admitted. It returns [ErrTainted] if a taint has revoked the token. A nil result does not admit the replica: the caller
-// then proposes [state.RedeemToken], which validates the token. token is the zero value if it no longer exists.
+func (t *Tracker) setCreators(ctx context.Context, meta state.Meta, c Credential, r record, renewed bool) error {
+	records := t.index().recordsOf(c)
+	own, others := records[0], records[1:]
+	if renewed {
+		r = record{Chain: r.Chain.with(t.recordOf(c).Chain), Creations: union(r.Creations, t.recordOf(own).Creations)}
+		others = nil
+	}
+	if own != c {
+		if err := t.setRecord(ctx, meta, own, record{Creations: r.Creations}); err != nil {
+			return err
+		}
+		r.Creations = nil
+	}
+	for _, other := range others {
+		if err := t.setRecord(ctx, meta, other, record{}); err != nil {
+			return err
+		}
+	}
+	return t.setRecord(ctx, meta, c, r)
+}
+
+// Redeem passes the record of a join token on to the replica that uses it, before the replica is admitted. It returns the errors of
+// [Tracker.Check] too. A nil result does not admit the replica: the caller then proposes [state.RedeemToken], which validates the
+// token. token is the zero value if it no longer exists.
 func (t *Tracker) Redeem(ctx context.Context, meta state.Meta, token state.Token, replica catalog.Replica) error {
-	plan, chain := t.Plan(), t.chainOf(Token(token.ID))
-	unusedAtTaint := token.ID != "" && token.Redeemed == nil && token.CreatedAt.Before(plan.TaintedAt)
-	if chain.Tainted(plan) || unusedAtTaint { // a taint revokes all unused tokens, whoever created them
-		return ErrTainted
+	if token.ID != "" && token.Redeemed == nil && token.CreatedAt.Before(t.Plan().TaintedAt) {
+		return ErrTainted // a taint revokes all unused tokens, whoever created them
+	}
+	if err := t.Check(Token(token.ID)); err != nil {
+		return err
 	}
 	if token.ID == "" { // the token was just revoked, so RedeemToken will refuse the join
 		return nil
@@ -161,7 +194,7 @@ func (t *Tracker) Redeem(ctx context.Context, meta state.Meta, token state.Token
 	if token.Redeemed != nil { // this is a retry, and the first attempt has recorded the chain
 		return nil
 	}
-	return t.setChain(ctx, meta, Replica(replica.Region, replica.Name), chain)
+	return t.setRecord(ctx, meta, Replica(replica.Region, replica.Name), t.recordOf(Token(token.ID)))
 }
 
 // Exists reports whether a credential is known here.
@@ -169,7 +202,10 @@ func (t *Tracker) Exists(c Credential) (found bool) {
 	switch kind, name := c.split(); kind {
 	case typeToken:
 		t.Region.Read(func(s *state.State) { _, found = s.Token(name) })
+	case typeACME: // the keys are sealed in one region, so the record stands for the key
+		found = len(t.recordOf(c).Chain) > 0 && !t.IsRevokedACMEKey(c)
 	case typeMachine, typeOperator:
+		name, _, _ = strings.Cut(name, "@")
 		o, _ := t.newest(catalog.ObjectKey{Kind: catalog.ObjectKind(kind), Name: name})
 		found = o != nil && !o.Deleted
 	case typeReplica:
@@ -179,24 +215,19 @@ func (t *Tracker) Exists(c Credential) (found bool) {
 	return found
 }
 
-// Keep records that an operator approves a credential, so that a taint of its original creator does not revoke it.
+// Keep records that an operator approves a credential, so that neither a taint nor the deletion of its original creator affects it.
 // The credential gets the caller's chain, as if the caller had created it, and so is never more trusted than the caller.
 // If the caller holds the root key, the credential gets an empty chain, which no taint affects.
 func (t *Tracker) Keep(ctx context.Context, meta state.Meta, c Credential, holdsRoot bool) error {
+	const renewed = false // the earlier creators are dropped
 	if holdsRoot {
-		return t.setChain(ctx, meta, c, nil)
+		return t.setCreators(ctx, meta, c, record{}, renewed)
 	}
-	const renewed = false // the earlier creators are dropped from the chain
 	return t.Record(ctx, meta, c, renewed)
 }
 
-func (t *Tracker) objects(kind catalog.ObjectKind) (found []*catalog.Object) {
-	for _, o := range t.Members.Catalog.Objects() {
-		if o.Kind == kind && !o.Deleted {
-			found = append(found, o)
-		}
-	}
-	return found
+func (t *Tracker) objects(kind catalog.ObjectKind) []*catalog.Object {
+	return slices.DeleteFunc(t.Members.Catalog.Objects(kind), func(o *catalog.Object) bool { return o.Deleted })
 }
 
 // tainted returns the existing credentials that a plan revokes.

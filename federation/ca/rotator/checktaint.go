@@ -18,6 +18,10 @@ var (
 		"A replica that [a tainted credential admitted](../operate/stolen-key.md#credentials-created-with-a-stolen-ca) is still a member.")
 	codeTaintedChanges = problem.Declare("tainted-changes", problem.Info, "Changes by a tainted credential need a review",
 		"Changes that were made with [a tainted credential](../operate/stolen-key.md#credentials-created-with-a-stolen-ca) need a review.")
+	codeCredentialSuspended = problem.Declare("credential-suspended", problem.Error, "Credential of a deleted operator is suspended",
+		"A credential is refused, because it [stems from a deleted operator](security.md#what-a-deleted-operator-has-created).")
+	codeReplicaUnapproved = problem.Declare("replica-unapproved", problem.Error, "Replica joined through a deleted operator",
+		"A replica that [stems from a deleted operator](security.md#what-a-deleted-operator-has-created) is still a member.")
 )
 
 // staysListed explains why a finding remains after its remedy. Replicas record only when the
@@ -99,7 +103,7 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 	return p, true
 }
 
-// checkTaintedCredentials reports what tainted credentials did, and federator has not undone.
+// checkTaintedCredentials reports what tainted credentials and deleted operators did, and federator has not undone.
 func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 	for _, r := range a.Tainted.Replicas {
 		leave := "federator leave " + r.Name + " --compromised"
@@ -119,6 +123,18 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 				a.inAuthority("federator ca keep "+string(provenance.Replica(r.Region, r.Name))) +
 				". Only if it is not, run " + leave + removeRegion,
 			Affects: feature.OfRegion(r.Region)})
+	}
+	for _, s := range a.Tainted.Suspended {
+		p := feature.Problem{Severity: feature.Error, Code: codeCredentialSuspended, Subject: string(s.Credential),
+			Expected: "only current operators create credentials",
+			Found:    "it is refused, because " + s.Cause(),
+			Action: fmt.Sprintf("review federator audit in region %s. If the credential is yours, run federator ca keep %s; if it is not, run %s",
+				s.Region, s.Credential, s.Removal()),
+			Affects: feature.OfRegion(s.Region)}
+		if s.IsReplica() {
+			p.Code, p.Found = codeReplicaUnapproved, "it is a member with all the permissions of a replica, although "+s.Cause()
+		}
+		out = append(out, p)
 	}
 	if n := a.Tainted.Changes; n > 0 {
 		out = append(out, feature.Problem{Severity: feature.Info, Code: codeTaintedChanges, Subject: "region " + a.region,

@@ -112,8 +112,8 @@ func (w *Workloads) CheckToken(ctx context.Context, id string) error {
 func (w *Workloads) validToken(ctx context.Context, id string, accept func(record machinetoken.Record, caughtUp bool) bool) (
 	machinetoken.Record, catalog.ObjectVersion, error,
 ) {
-	if w.Provenance.IsTainted(provenance.Machine(id)) {
-		return machinetoken.Record{}, catalog.ObjectVersion{}, fmt.Errorf("%w: %w", enroll.ErrMachineToken, provenance.ErrTainted)
+	if err := w.Provenance.Check(provenance.Machine(id)); err != nil {
+		return machinetoken.Record{}, catalog.ObjectVersion{}, fmt.Errorf("%w: %w", enroll.ErrMachineToken, err)
 	}
 	record, version := w.storedToken(id) // Workload is empty if the token is unknown or revoked
 	if record.Workload != "" && accept(record, false) {

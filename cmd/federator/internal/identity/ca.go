@@ -179,13 +179,14 @@ are revoked too. Run with --dry-run to see which.`
 }
 
 func (a *app) caKeepCmd() *cobra.Command {
-	cmd := a.Ask("keep CREDENTIAL...", "Exempt credentials that you recognize from revocation by a taint", cobra.MinimumNArgs(1),
+	cmd := a.Ask("keep CREDENTIAL...", "Exempt credentials that you recognize from a taint or a suspension", cobra.MinimumNArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			r, err := agent.ChangeCA(ctx, &pb.ChangeCARequest{Action: "keep", Credentials: args})
 			return r, output.Line("%s", strings.Join(r.GetPlan(), "\n")), err
 		})
-	cmd.Long = `Record the caller as the creator of operators, machines or replicas, so that a taint of their
-original creator's CA does not revoke them. Use the names that ca taint --dry-run and check print.`
+	cmd.Long = `Record the caller as the creator of credentials. That ends their suspension after the deletion
+of their original creator, and a taint of that creator's CA does not revoke them. Use the names
+that ca taint --dry-run and check print.`
 	cmd.Example = "  federator ca keep replica/eu-central/eu-central-2 operator/ci"
 	return cmd
 }
