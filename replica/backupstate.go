@@ -10,7 +10,11 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/federator/federator/federation/objectapi"
+	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica/operator"
 )
 
 // Objects can have credentials, such as a header that a route sets. So the state in a backup is encrypted: to the recipients
@@ -85,5 +89,21 @@ func OpenBackup(backup io.Reader, key string) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	if key == "" && head.Format != plainBackupFormat {
+		return nil, errors.New("the backup is encrypted; pass --key-file with the recovery key, or with the key of a --recipient of the backup")
+	}
 	return head.openState(archive, key)
+}
+
+// ObjectsOfBackup returns a service that lists the objects in a backup. key is the private key of a recipient.
+func ObjectsOfBackup(backup io.Reader, key string, registry kinds.Registry) (*objectapi.Service, error) {
+	plain, err := OpenBackup(backup, key)
+	if err != nil {
+		return nil, err
+	}
+	_, st, err := state.ReadBackup(plain)
+	if err != nil {
+		return nil, err
+	}
+	return operator.ObjectsOfBackup(registry, st)
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/federation/objectapi"
-	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/kinds/egress/external"
@@ -19,7 +18,7 @@ import (
 
 // Objects returns the service behind "federator apply", "get" and "delete". requireRole returns an
 // error unless the caller has the role.
-func (s *Server) Objects(registry kinds.Registry, requireRole func(context.Context, catalog.Role) error) kindspb.ObjectsServer {
+func (s *Server) Objects(registry kinds.Registry, requireRole func(context.Context, catalog.Role) error) *objectapi.Service {
 	policies := policycheck.Objects{
 		TrafficStatuses: func(paths ...string) []traffic.Status { return s.Ingress.TrafficStatuses(s.Catalog, paths...) },
 		Directory:       s.Sidecars.Directory,

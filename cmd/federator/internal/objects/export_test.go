@@ -9,7 +9,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/test/support/must"
@@ -25,7 +24,7 @@ func (a *agent) store(kind catalog.ObjectKind, name string, value any) {
 		key := catalog.ObjectKey{Kind: kind, Name: canary.ObjectName(name, "us-west")}
 		cmd = &state.PutRollout{Rollout: name, Writes: []state.RolloutWrite{{ObjectKey: key, Spec: spec}}}
 	}
-	for _, cmd := range []state.Command{&state.RaiseProtocol{Protocol: raftprotocol.Traffic}, cmd} {
+	for _, cmd := range []state.Command{&state.RaiseProtocol{Protocol: state.Protocol}, cmd} {
 		_, err = a.Propose(a.t.Context(), state.Meta{Actor: "test"}, cmd)
 		must.OK(a.t, err)
 	}

@@ -10,12 +10,15 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/replica"
 )
 
 // nameFormat is the value of --output that prints only names.
@@ -24,6 +27,7 @@ const nameFormat = "name"
 func (c commands) getCmd() *cobra.Command {
 	var s selection
 	var consistent, fromClusters bool
+	var backup, keyFile string
 	cmd := &cobra.Command{
 		Use:   "get KIND [NAME...]",
 		Short: "List routes, policies and other objects, or print them as YAML",
@@ -34,6 +38,9 @@ For routes and policies, tables and JSON show whether each is accepted. Tables a
 that were read from Kubernetes clusters. Only kubectl can change those, so YAML and JSON have them
 only with --from-clusters.
 
+With --from-backup, read a file of "federator backup" instead of asking an agent. The default is then
+all kinds, as YAML. The output has the values of headers, which can be credentials.
+
 With -o name, print only KIND/NAME of each object, as "federator delete" accepts it.
 
 "get services", "get endpoints SERVICE" and "get regions" are the same as "federator services",
@@ -41,21 +48,40 @@ With -o name, print only KIND/NAME of each object, as "federator delete" accepts
 DNS names, policy and clusters of one service.
 
 ` + c.kindsHelp(),
-		Example:     "  federator get policies\n  federator get policy shop/checkout -o yaml\n  federator get all -o yaml > objects.yaml",
+		Example: `  federator get policies
+  federator get policy shop/checkout -o yaml
+  federator get all -o yaml > objects.yaml
+  federator get policies -n shop --from-backup us-west.backup --key-file recovery.key | federator apply -f -`,
 		Annotations: map[string]string{usage.Formats: "text json yaml " + nameFormat},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && listOf(args[0]) != "" {
 				return c.getList(cmd, listOf(args[0]), s.namespace, args[1:])
+			}
+			switch {
+			case backup == "" && (keyFile != "" || cmd.Flags().Changed("from-backup")):
+				return usage.Errorf("expected --from-backup with the file of a backup")
+			case backup != "" && len(args) == 0:
+				args = []string{"all"}
+			}
+			if backup != "" && !cmd.Flags().Changed("output") {
+				c.Format = output.YAML
 			}
 			wanted, err := c.toGet(s, args)
 			if err != nil {
 				return withCommandHint(cmd, args, err)
 			}
 			var found []fetched
-			if err := c.call(cmd.Context(), func(ctx context.Context, agent kindspb.ObjectsClient) (err error) {
+			fetch := func(ctx context.Context, agent kindspb.ObjectsClient) (err error) {
 				found, err = c.fetch(ctx, agent, wanted, s.namespace, consistent, fromClusters || c.Format == output.Text)
 				return err
-			}); err != nil {
+			}
+			if backup == "" {
+				err = c.call(cmd.Context(), fetch)
+			} else if err = c.callBackup(cmd.Context(), backup, keyFile, fetch); err == nil && len(found) > kinds.MaxObjects {
+				fmt.Fprintf(c.Err, "warning: these are %d objects, and one apply accepts %d; select a kind or a namespace, or divide the output\n",
+					len(found), kinds.MaxObjects)
+			}
+			if err != nil {
 				return err
 			}
 			if len(found) == 0 && c.Format == output.Text && len(wanted) == 1 && wanted[0].Kind.Name == rollout.KindRollout {
@@ -71,7 +97,41 @@ DNS names, policy and clusters of one service.
 	flags.StringVar(&s.cluster, "cluster", "", "list only the static services of this cluster (default: every cluster of the region)")
 	flags.BoolVar(&consistent, "consistent", false, "include every change that the region has acknowledged, or fail")
 	flags.BoolVar(&fromClusters, "from-clusters", false, "with -o yaml or -o json, also print the routes and policies that were read from Kubernetes clusters")
+	flags.StringVar(&backup, "from-backup", "", "print the objects in this backup `file`, or - for standard input")
+	flags.StringVar(&keyFile, "key-file", "", "with --from-backup, the file with the recovery key or the key of another recipient")
+	usage.Exclusive(cmd, "from-backup", "consistent")
 	return cmd
+}
+
+// backupClient answers List from a backup.
+type backupClient struct {
+	kindspb.ObjectsClient
+	stored kindspb.ObjectsServer
+}
+
+func (b backupClient) List(ctx context.Context, r *kindspb.ListRequest, _ ...grpc.CallOption) (*kindspb.ListResponse, error) {
+	return b.stored.List(ctx, r)
+}
+
+// callBackup is [commands.call] with a backup in place of an agent.
+func (c commands) callBackup(ctx context.Context, path, keyFile string, use func(context.Context, kindspb.ObjectsClient) error) error {
+	key, err := c.ReadKey(keyFile)
+	if err != nil {
+		return err
+	}
+	archive, err := c.Open(path)
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	stored, err := replica.ObjectsOfBackup(archive, key, c.kinds)
+	if err == nil {
+		err = use(ctx, backupClient{stored: stored})
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %s", path, status.Convert(err).Message())
+	}
+	return nil
 }
 
 // toGet parses the arguments of get, which may also be "all" or several kinds separated by commas.

@@ -27,7 +27,7 @@ func listOf(word string) string {
 
 // getList answers "get services", "get endpoints" and "get regions".
 func (c commands) getList(get *cobra.Command, list, namespace string, names []string) error {
-	for _, flag := range []string{"cluster", "consistent", "from-clusters"} {
+	for _, flag := range []string{"cluster", "consistent", "from-clusters", "from-backup"} {
 		if get.Flags().Changed(flag) {
 			return usage.Errorf("--%s does not apply to %s; for the services that were applied, run: federator get staticservices", flag, list)
 		}
