@@ -45,7 +45,7 @@ var helpSections = []struct{ title, commands string }{
 	{"Set up Kubernetes clusters", "install join dns manifests pod unlink uninstall"},
 	{"Set up replicas on machines", "init token agent gateway ingress egress leave cluster"},
 	{"Publish services and connect clients", "run register export unexport names services export-rule mesh xds"},
-	{"Manage routes, policies and other objects", "apply diff get history delete validate convert"},
+	{"Manage routes, policies and other objects", "apply diff get history delete undelete validate convert"},
 	{"Inspect and troubleshoot", "ui status check members endpoints resolve explain top tap audit debug"},
 	{"Manage regions, failover and rollouts", "region evacuate failback maintenance what-if drill rollout"},
 	{"Manage identity and access", "svid mtls ca trust-domain operator keyring"},

@@ -62,7 +62,7 @@ func stepsOf(commands []state.Command) (steps [][]state.Command, whySeveral stri
 		n = max(n, 1)
 		if size := sizeOf(commands[:n]); size > maxBatchBytes {
 			return nil, "", apierror.Invalid("nothing was changed: the changed objects have %d bytes, and the limit of one change is %d; "+
-				"divide them, and keep each route together with its policies", size, maxBatchBytes)
+				"divide them, and keep each route together with its policies (for undelete, pass --limit)", size, maxBatchBytes)
 		}
 		steps = append(steps, commands[:n])
 		commands = commands[n:]

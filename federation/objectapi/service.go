@@ -39,6 +39,8 @@ type changeBatch struct {
 	changes []*Change
 	// commands are the writes that the changes need.
 	commands []state.Command
+	// tombstones is set for an undelete. It has the only versions that the batch may overwrite.
+	tombstones map[catalog.ObjectKey]catalog.ObjectVersion
 }
 
 // changed returns the changes that write something.
@@ -87,6 +89,9 @@ func (o *Service) change(
 		if err := plan(ctx, &batches[i], r, recorder, anyWrites(batches[:i])); err != nil {
 			return nil, err
 		}
+		if batches[i].tombstones != nil {
+			batches[i].keepNewer()
+		}
 	}
 	outcome := Outcome{
 		Store:    o.Store(),
@@ -119,7 +124,11 @@ func (o *Service) change(
 		}
 	}
 	o.Store().warnOfClusterCopies(changesOf(batches))
-	return reportOf(batches, preview, r.GetDryRun()), nil
+	report := reportOf(batches, preview, r.GetDryRun())
+	if !r.GetDryRun() {
+		report.Deletions = o.deletionIDs(outcome.Deleted)
+	}
+	return report, nil
 }
 
 func changesOf(batches []changeBatch) (all []*Change) {
@@ -140,10 +149,15 @@ func (o *Service) kind(name string) (*kinds.Kind, error) {
 
 // accept checks the roles, limits and specs of a request, and groups its objects by kind. It then
 // waits until this replica has every change that its region has acknowledged.
-func (o *Service) accept(ctx context.Context, r *kindspb.ChangeRequest, withSpecs bool) (batches []changeBatch, err error) {
+func (o *Service) accept(ctx context.Context, r *kindspb.ChangeRequest, withSpecs bool) ([]changeBatch, error) {
 	if n := len(r.GetObjects()); n == 0 || n > kinds.MaxObjects {
 		return nil, apierror.Invalid("expected 1 to %d objects, found %d", kinds.MaxObjects, n)
 	}
+	return o.acceptAny(ctx, r, withSpecs)
+}
+
+// acceptAny is accept for any number of objects. One prune can delete more than one request may name.
+func (o *Service) acceptAny(ctx context.Context, r *kindspb.ChangeRequest, withSpecs bool) (batches []changeBatch, err error) {
 	byKind := map[*kinds.Kind][]*Change{}
 	seen := map[*kinds.Kind]map[ID]bool{}
 	for _, given := range r.GetObjects() {

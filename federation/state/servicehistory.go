@@ -12,8 +12,8 @@ import (
 // the region. It has the current version too, but without a spec: a set is copied only when it is replaced or deleted.
 
 // KindService is the kind of an applied service in the history. The name is CLUSTER/NAMESPACE/NAME, and the spec is a
-// [catalog.EndpointSet].
-const KindService catalog.ObjectKind = "staticservice"
+// [catalog.EndpointSet]. No object can have a kind with a slash, so no other region can add to this history.
+const KindService catalog.ObjectKind = "/service"
 
 // maxServiceHistoryBytes keeps the history of a very large service within one frame of a snapshot.
 const maxServiceHistoryBytes = maxFrame / 2

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 )
 
@@ -33,6 +34,7 @@ policies that you apply with kubectl, add --kubernetes to the dry run.
 With --prune, the same change deletes the stored objects of the named kinds that are not in the
 files. For kinds with a namespace, also pass -n or -A. Static services are deleted only in the
 cluster of --cluster. Objects from Kubernetes or from an agent's services file are never deleted.
+"federator undelete" brings back what --prune has deleted.
 
 ` + c.kindsHelp(),
 		Example: `  federator apply --dry-run -f config/
@@ -54,7 +56,7 @@ cluster of --cluster. Objects from Kubernetes or from an agent's services file a
 			if err != nil {
 				return err
 			}
-			return c.change(cmd.Context(), method, request, objects)
+			return c.change(cmd, method, request, objects)
 		},
 	}
 	files.register(cmd)
@@ -72,12 +74,12 @@ cluster of --cluster. Objects from Kubernetes or from an agent's services file a
 type changeMethod func(kindspb.ObjectsClient, context.Context, *kindspb.ChangeRequest, ...grpc.CallOption) (*kindspb.ChangeResponse, error)
 
 // change sends objects to the agent and prints what happened to each.
-func (c commands) change(ctx context.Context, method changeMethod, request *kindspb.ChangeRequest, objects []kinds.Object) error {
-	response, err := c.send(ctx, method, request, objects)
+func (c commands) change(cmd *cobra.Command, method changeMethod, request *kindspb.ChangeRequest, objects []kinds.Object) error {
+	response, err := c.send(cmd.Context(), method, request, objects)
 	if err != nil {
 		return err
 	}
-	return c.printChanges(response, request.GetDryRun())
+	return c.printChanges(cmd, response, request.GetDryRun())
 }
 
 func (c commands) send(
@@ -117,7 +119,7 @@ type changeReport struct {
 	Diff     string   `json:"diff,omitempty"`
 }
 
-func (c commands) printChanges(response *kindspb.ChangeResponse, dryRun bool) error {
+func (c commands) printChanges(cmd *cobra.Command, response *kindspb.ChangeResponse, dryRun bool) error {
 	reports := []changeReport{}
 	var text strings.Builder
 	for _, change := range response.GetChanges() {
@@ -147,6 +149,14 @@ func (c commands) printChanges(response *kindspb.ChangeResponse, dryRun bool) er
 		text.WriteString("\n" + diff)
 	}
 	data := map[string]any{"changes": reports, "dryRun": dryRun}
+	if undone := reportOfDeletion(response.GetUndone()); undone.ID != "" {
+		data["deletion"] = undone
+		fmt.Fprintf(&text, "deletion %s was made at %s in region %s by %s\n", undone.ID, undone.Deleted, undone.Region, undone.Actor)
+	}
+	if undo := lists.Map(response.GetDeletions(), func(id string) string { return undoCommand(cmd, id) }); len(undo) > 0 {
+		data["undo"] = strings.Join(undo, " && ")
+		fmt.Fprintf(&text, "to undo the deletion, run: %s\n", data["undo"])
+	}
 	if preview := response.GetPreview(); preview != nil {
 		data["preview"] = reportOfPreview(preview)
 		writePreview(&text, preview)

@@ -15,7 +15,7 @@ func (c commands) deleteCmd() *cobra.Command {
 		Use:   "delete KIND NAME... | -f FILE",
 		Short: "Delete objects by name, or the objects in files",
 		Long: `Delete objects by kind and name, or the objects that files describe. Nothing is deleted
-if one of the objects does not exist or fails a safety check.
+if one of the objects does not exist or fails a safety check. "federator undelete" undoes the command.
 
 Delete an object that kubectl has written with kubectl. --dry-run --kubernetes previews that. If its
 cluster is down, --kubernetes without --dry-run deletes the federation's copy of the object.
@@ -28,9 +28,9 @@ cluster is down, --kubernetes without --dry-run deletes the federation's copy of
 				return withCommandHint(cmd, args, err)
 			}
 			if len(request.GetClusters()) > 0 {
-				return c.change(cmd.Context(), kindspb.ObjectsClient.DeleteInClusters, request, objects)
+				return c.change(cmd, kindspb.ObjectsClient.DeleteInClusters, request, objects)
 			}
-			return c.change(cmd.Context(), kindspb.ObjectsClient.Delete, request, objects)
+			return c.change(cmd, kindspb.ObjectsClient.Delete, request, objects)
 		},
 	}
 	files.register(cmd)

@@ -44,7 +44,7 @@ after an error.`,
 			if err != nil {
 				return err
 			}
-			return c.printDiff(response)
+			return c.printDiff(cmd, response)
 		},
 	}
 	files.register(cmd)
@@ -56,10 +56,10 @@ after an error.`,
 }
 
 // printDiff prints the changes of a dry run, and returns [ErrDiffers] if there are any.
-func (c commands) printDiff(response *kindspb.ChangeResponse) (err error) {
+func (c commands) printDiff(cmd *cobra.Command, response *kindspb.ChangeResponse) (err error) {
 	response.Changes = slices.DeleteFunc(response.GetChanges(), func(change *kindspb.Change) bool { return change.GetAction() == "unchanged" })
 	if c.MachineReadable() {
-		err = c.printChanges(response, true)
+		err = c.printChanges(cmd, response, true)
 	} else {
 		err = c.printUnifiedDiffs(response.GetChanges())
 	}

@@ -59,7 +59,7 @@ duration, repeat the command.`,
 			if err != nil {
 				return usage.Wrap(err)
 			}
-			return c.change(cmd.Context(), kindspb.ObjectsClient.Apply, request, objects)
+			return c.change(cmd, kindspb.ObjectsClient.Apply, request, objects)
 		},
 	}
 	registerSelection(cmd, &spec)
@@ -119,7 +119,7 @@ func (c commands) stopMaintenanceCmd() *cobra.Command {
 					objects = append(objects, kinds.Object{Kind: c.kinds.Named(maintenancerun.KindName), Name: name})
 				}
 			}
-			return c.change(cmd.Context(), kindspb.ObjectsClient.Delete, &kindspb.ChangeRequest{}, objects)
+			return c.change(cmd, kindspb.ObjectsClient.Delete, &kindspb.ChangeRequest{}, objects)
 		},
 	}
 	registerSelection(cmd, &selected)

@@ -1,5 +1,5 @@
-// Package objects implements "federator apply", "diff", "get", "history", "delete" and "validate", which work for every kind in
-// a [kinds.Registry]. "federator maintenance" is a shorthand for one kind, and "federator convert" writes objects.
+// Package objects implements "federator apply", "diff", "get", "history", "delete", "undelete" and "validate", which work for
+// every kind in a [kinds.Registry]. "federator maintenance" is a shorthand for one kind, and "federator convert" writes objects.
 package objects
 
 import (
@@ -30,7 +30,7 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 func (c commands) all() []*cobra.Command {
-	return []*cobra.Command{c.applyCmd(), c.diffCmd(), c.getCmd(), c.historyCmd(), c.deleteCmd(), c.validateCmd()}
+	return []*cobra.Command{c.applyCmd(), c.diffCmd(), c.getCmd(), c.historyCmd(), c.deleteCmd(), c.undeleteCmd(), c.validateCmd()}
 }
 
 func (c commands) call(ctx context.Context, use func(context.Context, kindspb.ObjectsClient) error) error {

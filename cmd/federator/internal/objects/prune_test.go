@@ -32,7 +32,7 @@ func TestPruneDeletesOnlyTheNamedKindsInTheNamespace(t *testing.T) {
 	}
 
 	want := "resolutionpolicy/shop/a unchanged\nresolutionpolicy/shop/new created\nresolutionpolicy/shop/b deleted\n"
-	if out := withoutWarnings(a.succeeds(files, "apply"+flags)); out != want || a.changeCount() != before+1 {
+	if out := withoutWarnings(a.succeeds(files, "apply"+flags)); !strings.HasPrefix(out, want+"to undo") || a.changeCount() != before+1 {
 		t.Errorf("expected one change and:\n%s\nfound %d and:\n%s", want, a.changeCount()-before, out)
 	}
 	a.expectStored("staticservice/shop/checkout",
