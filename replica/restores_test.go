@@ -249,6 +249,7 @@ func (p *restorePlay) restoreSome() {
 		region.backup = choose(p.random.Int(), p.backups[region]...)
 		p.held[region] = maps.Clone(p.heldBy[region.backup])
 		p.restore(region, p.random.IntN(3) == 0)
+		region.moved = true // so that the operator runs "region locate" if check advises it, also at the old address
 		p.wait(choose(p.random.Int(), 0, 0, 2*time.Second, 12*time.Second))
 		p.observe()
 	}

@@ -106,7 +106,15 @@ func (v *View) locateAdvice(lost ...*RegionView) string {
 			contact = m.PeerAddress
 		}
 	}
-	return ". If " + strings.Join(namesOf(lost), " or ") + " was restored at a new address, run in that region: federator region locate " + contact
+	return ". If " + strings.Join(namesOf(lost), " or ") + " was restored from a backup, run in that region: federator region locate " + contact
+}
+
+// locateAuthorityAdvice is like locateAdvice for many regions. Only the authority region needs to be told, if it is among them.
+func (v *View) locateAuthorityAdvice(lost []*RegionView) string {
+	if i := slices.IndexFunc(lost, func(r *RegionView) bool { return r.Authority }); i >= 0 {
+		return v.locateAdvice(lost[i])
+	}
+	return ""
 }
 
 // removalAdvice returns the sentence that says how to go on without some unreachable regions.
@@ -152,6 +160,8 @@ func (v *View) isolatedProblem() feature.Problem {
 	others := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() })
 	if len(others) > 0 && len(others) < minSplit {
 		p.Action += v.locateAdvice(others...) + removalAdvice(others...)
+	} else {
+		p.Action += v.locateAuthorityAdvice(others)
 	}
 	switch {
 	case slices.ContainsFunc(others, v.isReturning):

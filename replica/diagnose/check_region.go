@@ -330,17 +330,11 @@ func (v *View) checkEpoch() []feature.Problem {
 			Action: v.rejoinRemedy(), Since: own.Record.Since})
 	}
 	if v.About.NeedsEpoch {
-		locate := ""
-		isMissed := func(r *RegionView) bool {
-			return (r.Authority || r.designated) && !r.Own && r.Reach != catalog.Reachable
-		}
-		if v.Conditions.Isolated || slices.ContainsFunc(v.Regions, isMissed) {
-			locate = "If regions have joined or moved since the backup, pass the peer address of one: federator region locate HOST:PORT. "
-		}
 		out = append(out, feature.Problem{Severity: severe, Code: codeNeedsEpoch, Subject: v.regionSubject(), Expected: "an epoch issued by the authority region",
 			Found: "the region was recovered or restored, and publishes nothing until it has a new epoch",
 			Action: "wait, because the region requests an epoch every second; if this persists, check whether the authority region is running and reachable: " +
-				"federator status. " + locate + "Only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY"})
+				"federator status. If regions have joined or moved since the backup, pass the peer address of one: federator region locate HOST:PORT. " +
+				"Only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY"})
 	}
 	if v.About.ObjectsSuspect {
 		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(),

@@ -26,7 +26,8 @@ func (v *View) isUnreachable(region string) bool {
 func (v *View) splitProblem(regions []*RegionView) feature.Problem {
 	p := feature.Problem{Severity: warning, Code: codeRegionSilent, Expected: "their replicas answer heartbeats",
 		Action: "the network is probably split: check UDP to their gossip ports and TCP to their peer ports; " +
-			"see when they last answered: federator members. The regions may still be running, so do not remove them or take over"}
+			"see when they last answered: federator members. The regions may still be running, so do not remove them or take over" +
+			v.locateAuthorityAdvice(regions)}
 	var names, states []string
 	for _, r := range regions {
 		names = append(names, r.Name)
