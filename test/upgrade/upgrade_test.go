@@ -35,9 +35,8 @@ func TestNextRelease(t *testing.T) {
 	t.Run("the latest release carries objects of a kind that it does not know", b.newerKinds)
 }
 
-// rollForwardAndBack takes a region of three and one of one from the old build to
-// the current one and back, so that builds are mixed within a region, and between
-// them in both directions.
+// rollForwardAndBack takes a region of three from the old build to the current one and back, and then upgrades a region of one and
+// the first region. So builds are mixed within a region, and between them in both directions.
 func (b builds) rollForwardAndBack(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, b.old)
@@ -47,23 +46,32 @@ func (b builds) rollForwardAndBack(t *testing.T) {
 	w.rollRegion(b.current)
 	w.agree("the new west and the old east")
 	w.runsAt(west, now)
-	w.roll(east, b.current)
-	w.agree("both new")
-	if found := protocolInUse(t, east); found < 1 || found > releasedProtocol {
+	if found := protocolInUse(t, west[0]); found < 1 || found > releasedProtocol {
 		t.Errorf("expected a protocol in use that allows the downgrade, at most %d, found %d", releasedProtocol, found)
-	}
-	if status, err := east.Status(); err != nil || int(status.GetSelf().GetMaxProtocol()) != now {
-		t.Errorf("expected status to name protocol %d for the replica itself, found %v and error %v", now, status.GetSelf(), err)
 	}
 
 	// What the new build wrote last is its snapshots, which the old one reads then.
 	w.snapshots()
 	w.roll(west[0], b.current)
 	w.rollRegion(b.old)
-	w.agree("the old west and the new east")
 	w.runsAt(west, releasedProtocol)
-	w.roll(east, b.old)
-	w.agree("both old again")
+	w.roll(east, b.current)
+	w.agree("the old west and the new east")
+	if status, err := east.Status(); err != nil || int(status.GetSelf().GetMaxProtocol()) != now {
+		t.Errorf("expected status to name protocol %d for the replica itself, found %v and error %v", now, status.GetSelf(), err)
+	}
+
+	w.rollRegion(b.current)
+	w.agree("both new")
+	w.fleet.Until(patience, "both regions to sign their objects", func() error {
+		return call(east, func(ctx context.Context, c pb.OperatorClient) error {
+			list, err := c.ListRegionTrust(ctx, &pb.ListRegionTrustRequest{})
+			if err == nil && slices.ContainsFunc(list.GetRegions(), func(r *pb.RegionTrustInfo) bool { return !r.GetSigns() }) {
+				err = fmt.Errorf("found %v", list)
+			}
+			return err
+		})
+	})
 	w.finish()
 }
 
