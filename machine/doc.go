@@ -9,5 +9,5 @@
 //
 // Package lease is the protocol and the machine's side of it, and leases grants and expires them on a replica. Package
 // maintenance says which endpoints the catalog withholds from clients, and maintenancerun deletes expired entries.
-// Package leaserestore takes the registered endpoints back from the other regions after a restore.
+// Package takeback takes the registered endpoints and the applied services back from the other regions after a restore.
 package machine

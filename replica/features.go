@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/federation/lostwrites"
 	"github.com/federator/federator/federation/selfcheck"
 	"github.com/federator/federator/machine/hostendpoints"
-	"github.com/federator/federator/machine/leaserestore"
 	"github.com/federator/federator/machine/maintenancerun"
+	"github.com/federator/federator/machine/takeback"
 	"github.com/federator/federator/mesh/eastwest"
 	"github.com/federator/federator/mesh/eastwest/lanes"
 	"github.com/federator/federator/mesh/externalcheck"
@@ -85,7 +85,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.publicZone.Feature(),
 		hostendpoints.Feature(appliedHosts, r.fileHosts),
 		r.leases.Feature(r.port.Listener(port.Lease)),
-		leaserestore.Feature(r.members),
+		takeback.Feature(r.applied, r.superseded),
 		feature.Feature{Snapshot: r.workloads.Snapshot},
 		externalcheck.Feature(r.external),
 		r.egressGrants().Feature(),

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/federator/federator/federation/objects"
 	"github.com/federator/federator/federation/publisher"
 	"github.com/federator/federator/federation/state"
-	"github.com/federator/federator/machine/leaserestore"
+	"github.com/federator/federator/machine/takeback"
 	"github.com/federator/federator/replica/builtin"
 )
 
@@ -31,6 +32,7 @@ func (r *Replica) lead(ctx context.Context) {
 		return
 	case <-r.founded:
 	}
+	r.applied.Lead()
 	watch := r.catalog.Watch()
 	defer watch.Close()
 	revision := &objectRevision{watch: watch}
@@ -66,13 +68,19 @@ func (r *Replica) lead(ctx context.Context) {
 func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInputs) []feature.Task {
 	reconciler := r.objectReconciler()
 	foreignBundles := &federatedbundles.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
-	machines := &leaserestore.Restorer{Region: r.region, Members: r.members, Peers: r.peers, Probe: r.leases.Probe, Log: r.log}
+	machines := &takeback.Restorer{Region: r.region, Members: r.members, Peers: r.peers, Applied: r.applied, Probe: r.leases.Probe, Log: r.log}
 	grantLeases := func(ctx context.Context) error { // a lease names the replica that publishes a cluster's services
 		if machines.IsWriting() {
 			return nil
 		}
 		canOwn := func(name string) bool { return r.gossip.Alive(name) && !r.region.HasHungDisk(name) }
 		return publisher.GrantLeases(ctx, r.region, r.members.Of(r.info.Replica.Region), canOwn, r.catalog.NewestHealth)
+	}
+	retirePolicies := func(ctx context.Context) error {
+		if awaited := r.applied.Awaited(); len(awaited) > 0 { // a cluster that joined after the backup would count as removed
+			return fmt.Errorf("the regions %v have not yet said which clusters this region had before it was restored", awaited)
+		}
+		return reconciler.RetirePolicies(ctx)
 	}
 	return []feature.Task{
 		{Name: "copy the objects of other regions", Every: taskEvery, Do: onChange(inputs, reconciler.Adopt)},
@@ -83,7 +91,7 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 		{Name: "publish the latencies to other regions", Every: objects.DistancesEvery, Do: reconciler.PublishDistances()},
 		{Name: "delete the latencies of removed regions", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.ForgetDistances},
 		{Name: "refresh the bundles of other trust domains", Every: taskEvery, Do: onChange(inputs, foreignBundles.Refresh)},
-		{Name: "delete the policies of removed clusters", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.RetirePolicies},
+		{Name: "delete the policies of removed clusters", Every: taskEvery, OnlyAfterChange: true, Do: retirePolicies},
 		{Name: "grant leases", Every: leaseEvery, Do: grantLeases},
 		{Name: "seal the region's secrets", Every: taskEvery, Do: r.rotator.Reseal},
 		{Name: "publish the trust list", Every: taskEvery, Do: r.authority.PublishTrust},

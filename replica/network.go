@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/internal/host/interfaces"
 	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/takeback"
 	"github.com/federator/federator/peering/exchange"
 	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/peering/replication"
@@ -26,6 +27,8 @@ import (
 type network struct {
 	*storage
 
+	applied    *takeback.Applied     // takes back the applied services after a restore
+	superseded *takeback.Superseded  // keeps those of other regions for them
 	importer   *replication.Importer // replicates the other regions
 	gossip     *gossip.Gossip
 	reach      *reach
@@ -49,6 +52,7 @@ func openNetwork(ctx context.Context, s *storage) (*network, error) {
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Verifier: r.verifier, Certs: r.certs,
 		Answers: r.reach.answers, Silent: r.reach.silent, Log: r.log,
 	}
+	r.applied = takeback.NewApplied(r.authority, r.dir)
 	r.rotator = &rotator.Rotator{
 		Members: r.members, Region: r.region, Peers: r.peers, Keystore: r.keystore, Certs: r.certs, Authority: r.authority,
 		Seal: r.keys.Seal, Founded: r.founded, NewJWTKey: r.newJWTKey, Log: r.log,
@@ -59,8 +63,9 @@ func openNetwork(ctx context.Context, s *storage) (*network, error) {
 
 func (r *network) openImports() (err error) {
 	self := r.info.Replica
+	r.superseded = takeback.NewSuperseded(r.tee, r.members, r.dir, r.log)
 	r.importer, err = replication.NewImporter(replication.ImporterConfig{
-		Region: self.Region, Sink: r.tee, Dial: r.peers.Dial,
+		Region: self.Region, Sink: r.superseded, Dial: r.peers.Dial,
 		Slow: r.lateGossip.isSlow, Broke: r.closeWatch.StreamBroke,
 		PeerAddress: self.PeerAddress, GossipAddress: self.GossipAddress, Protocol: state.Protocol,
 		Epoch:     func() uint64 { return r.catalog.Version(self.Region).Epoch },

@@ -257,10 +257,13 @@ func (o *RestoreOptions) restoreState(dir datadir.Dir, replica catalog.Replica, 
 		MayLackDeletions: head.mayLackDeletions(o.Now()),
 		Note:             offlineAuditEntry("restore", replica),
 	})
-	if err == nil && len(manifest.Unconfirmed) > 0 && o.Unconfirmed != nil {
+	if err != nil {
+		return err
+	}
+	if len(manifest.Unconfirmed) > 0 && o.Unconfirmed != nil {
 		o.Unconfirmed(manifest.Unconfirmed)
 	}
-	return err
+	return os.RemoveAll(dir.MergeBaseFile()) // of an earlier restore
 }
 
 // mayLackDeletions reports whether the other regions may have dropped a tombstone that the backup lacks: because it has expired, or

@@ -280,3 +280,9 @@ func WriteFile(path string, b []byte) error { return files.Replace(path, b, 0o60
 
 // RejoinMark holds the new disk ID while a replica that lost its Raft log rejoins as a new member.
 func (d Dir) RejoinMark() string { return d.Path("returning") }
+
+// MergeBaseFile has the state to which the region went back, while it takes back its applied services.
+func (d Dir) MergeBaseFile() string { return d.Path("restored-services.json") }
+
+// SupersededServicesFile has the applied services that other regions had before they were restored.
+func (d Dir) SupersededServicesFile() string { return d.Path("superseded-services.json") }

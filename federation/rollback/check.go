@@ -11,8 +11,8 @@ import (
 
 var (
 	codeDataRolledBack = problem.Declare("data-rolled-back", problem.Warning, "Region's data was rolled back",
-		"The region's data directory was [put back from a copy](../operate/recover-replica.md#a-data-directory-from-a-copy), so its later "+
-			"changes are lost.")
+		"The region's data directory was [put back from a copy](../operate/recover-replica.md#a-data-directory-from-a-copy), so it takes "+
+			"its later changes back from the other regions.")
 	codeReplicaSuperseded = problem.Declare("replica-superseded", problem.Error, "Replica runs from old data",
 		"A replica runs from old data, while other replicas continue its region.")
 	codeCopyDiverged = problem.Declare("copy-diverged", problem.Error|problem.Warning, "Replica's copy of a region has diverged",
@@ -48,8 +48,9 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			Subject:  "region " + facts.Region,
 			Expected: "data that is as new as what the region has published",
 			Found:    "its data directory was put back from an older copy, so it continues in a new epoch; its join tokens were revoked",
-			Action:   "apply the services again that were applied in this region after the copy; policies come back from the other regions; see federator audit",
-			Since:    at,
+			Action: "applied services and policies come back from the other regions; compare federator get staticservices with your files, " +
+				"and see federator audit",
+			Since: at,
 		})
 	}
 	if len(s.SupersededBy) > 0 {

@@ -125,7 +125,9 @@ var methods = map[string]need{
 	regionpb.Recovery_GetRecipient_FullMethodName: viewer,
 	regionpb.Recovery_SealKeys_FullMethodName:     sibling,
 	regionpb.Recovery_Locate_FullMethodName:       admin,
+	regionpb.Recovery_DescribeLoss_FullMethodName: viewer,
 	regionpb.Copies_ListRegistered_FullMethodName: replica,
+	regionpb.Copies_ListApplied_FullMethodName:    replica,
 
 	evacuationpb.Evacuations_List_FullMethodName:         viewer,
 	evacuationpb.Evacuations_Plan_FullMethodName:         viewer,

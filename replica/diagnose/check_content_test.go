@@ -24,7 +24,7 @@ var _ = registerCases(
 			v.Features = append(v.Features, rollback.Snapshot{})
 		},
 		want:     []finding{{Severity: "warning", Code: "data-rolled-back", Subject: "region us-west"}},
-		wantText: "apply the services again",
+		wantText: "compare federator get staticservices",
 	},
 	problemCase{
 		name: "other replicas continue the region",

@@ -10,6 +10,7 @@ import (
 	pb "github.com/federator/federator/internal/api/pb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -394,6 +395,230 @@ func (x *LocateResponse) GetReplica() string {
 	return ""
 }
 
+type DescribeLossRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeLossRequest) Reset() {
+	*x = DescribeLossRequest{}
+	mi := &file_federator_region_v1_region_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeLossRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeLossRequest) ProtoMessage() {}
+
+func (x *DescribeLossRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_region_v1_region_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeLossRequest.ProtoReflect.Descriptor instead.
+func (*DescribeLossRequest) Descriptor() ([]byte, []int) {
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *DescribeLossRequest) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+type DescribeLossResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The objects of which only that region stores the newest version, as "kind/name".
+	Objects []string `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
+	// The number of its applied services.
+	AppliedServices uint32 `protobuf:"varint,2,opt,name=applied_services,json=appliedServices,proto3" json:"applied_services,omitempty"`
+	// Set if the region may have made writes that have not arrived here.
+	Stale bool `protobuf:"varint,3,opt,name=stale,proto3" json:"stale,omitempty"`
+	// When its data last arrived. It is unset if none has since this replica started.
+	LastHeard     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_heard,json=lastHeard,proto3" json:"last_heard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeLossResponse) Reset() {
+	*x = DescribeLossResponse{}
+	mi := &file_federator_region_v1_region_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeLossResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeLossResponse) ProtoMessage() {}
+
+func (x *DescribeLossResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_region_v1_region_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeLossResponse.ProtoReflect.Descriptor instead.
+func (*DescribeLossResponse) Descriptor() ([]byte, []int) {
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DescribeLossResponse) GetObjects() []string {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *DescribeLossResponse) GetAppliedServices() uint32 {
+	if x != nil {
+		return x.AppliedServices
+	}
+	return 0
+}
+
+func (x *DescribeLossResponse) GetStale() bool {
+	if x != nil {
+		return x.Stale
+	}
+	return false
+}
+
+func (x *DescribeLossResponse) GetLastHeard() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastHeard
+	}
+	return nil
+}
+
+type ListAppliedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version of the backup, or of the last copy that the caller has merged.
+	Merged *pb.Version `protobuf:"bytes,1,opt,name=merged,proto3" json:"merged,omitempty"`
+	// The caller's new epoch, or 0 if that has not begun.
+	Epoch         uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListAppliedRequest) Reset() {
+	*x = ListAppliedRequest{}
+	mi := &file_federator_region_v1_region_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAppliedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAppliedRequest) ProtoMessage() {}
+
+func (x *ListAppliedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_region_v1_region_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAppliedRequest.ProtoReflect.Descriptor instead.
+func (*ListAppliedRequest) Descriptor() ([]byte, []int) {
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ListAppliedRequest) GetMerged() *pb.Version {
+	if x != nil {
+		return x.Merged
+	}
+	return nil
+}
+
+func (x *ListAppliedRequest) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+type Applied struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only in the first message.
+	Version *pb.Version `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// In each further message, one cluster or one applied service.
+	Record        *pb.Record `protobuf:"bytes,2,opt,name=record,proto3" json:"record,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Applied) Reset() {
+	*x = Applied{}
+	mi := &file_federator_region_v1_region_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Applied) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Applied) ProtoMessage() {}
+
+func (x *Applied) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_region_v1_region_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Applied.ProtoReflect.Descriptor instead.
+func (*Applied) Descriptor() ([]byte, []int) {
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Applied) GetVersion() *pb.Version {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *Applied) GetRecord() *pb.Record {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
 type ListRegisteredRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -402,7 +627,7 @@ type ListRegisteredRequest struct {
 
 func (x *ListRegisteredRequest) Reset() {
 	*x = ListRegisteredRequest{}
-	mi := &file_federator_region_v1_region_proto_msgTypes[8]
+	mi := &file_federator_region_v1_region_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -414,7 +639,7 @@ func (x *ListRegisteredRequest) String() string {
 func (*ListRegisteredRequest) ProtoMessage() {}
 
 func (x *ListRegisteredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_region_v1_region_proto_msgTypes[8]
+	mi := &file_federator_region_v1_region_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -427,7 +652,7 @@ func (x *ListRegisteredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegisteredRequest.ProtoReflect.Descriptor instead.
 func (*ListRegisteredRequest) Descriptor() ([]byte, []int) {
-	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{8}
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{12}
 }
 
 type Registered struct {
@@ -442,7 +667,7 @@ type Registered struct {
 
 func (x *Registered) Reset() {
 	*x = Registered{}
-	mi := &file_federator_region_v1_region_proto_msgTypes[9]
+	mi := &file_federator_region_v1_region_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +679,7 @@ func (x *Registered) String() string {
 func (*Registered) ProtoMessage() {}
 
 func (x *Registered) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_region_v1_region_proto_msgTypes[9]
+	mi := &file_federator_region_v1_region_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +692,7 @@ func (x *Registered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registered.ProtoReflect.Descriptor instead.
 func (*Registered) Descriptor() ([]byte, []int) {
-	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{9}
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Registered) GetVersion() *pb.Version {
@@ -497,7 +722,7 @@ type DeleteClusterRequest struct {
 
 func (x *DeleteClusterRequest) Reset() {
 	*x = DeleteClusterRequest{}
-	mi := &file_federator_region_v1_region_proto_msgTypes[10]
+	mi := &file_federator_region_v1_region_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +734,7 @@ func (x *DeleteClusterRequest) String() string {
 func (*DeleteClusterRequest) ProtoMessage() {}
 
 func (x *DeleteClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_region_v1_region_proto_msgTypes[10]
+	mi := &file_federator_region_v1_region_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +747,7 @@ func (x *DeleteClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClusterRequest.ProtoReflect.Descriptor instead.
 func (*DeleteClusterRequest) Descriptor() ([]byte, []int) {
-	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{10}
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteClusterRequest) GetCluster() string {
@@ -563,7 +788,7 @@ type DeleteClusterResponse struct {
 
 func (x *DeleteClusterResponse) Reset() {
 	*x = DeleteClusterResponse{}
-	mi := &file_federator_region_v1_region_proto_msgTypes[11]
+	mi := &file_federator_region_v1_region_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +800,7 @@ func (x *DeleteClusterResponse) String() string {
 func (*DeleteClusterResponse) ProtoMessage() {}
 
 func (x *DeleteClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_region_v1_region_proto_msgTypes[11]
+	mi := &file_federator_region_v1_region_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +813,7 @@ func (x *DeleteClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClusterResponse.ProtoReflect.Descriptor instead.
 func (*DeleteClusterResponse) Descriptor() ([]byte, []int) {
-	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{11}
+	return file_federator_region_v1_region_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteClusterResponse) GetRegion() string {
@@ -637,7 +862,7 @@ var File_federator_region_v1_region_proto protoreflect.FileDescriptor
 
 const file_federator_region_v1_region_proto_rawDesc = "" +
 	"\n" +
-	" federator/region/v1/region.proto\x12\x13federator.region.v1\x1a\x1afederator/v1/catalog.proto\"!\n" +
+	" federator/region/v1/region.proto\x12\x13federator.region.v1\x1a\x1afederator/v1/catalog.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"!\n" +
 	"\x0fTransferRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\"k\n" +
 	"\x10TransferResponse\x12\x16\n" +
@@ -656,7 +881,21 @@ const file_federator_region_v1_region_proto_rawDesc = "" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\"B\n" +
 	"\x0eLocateResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
-	"\areplica\x18\x02 \x01(\tR\areplica\"\x17\n" +
+	"\areplica\x18\x02 \x01(\tR\areplica\"-\n" +
+	"\x13DescribeLossRequest\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\"\xac\x01\n" +
+	"\x14DescribeLossResponse\x12\x18\n" +
+	"\aobjects\x18\x01 \x03(\tR\aobjects\x12)\n" +
+	"\x10applied_services\x18\x02 \x01(\rR\x0fappliedServices\x12\x14\n" +
+	"\x05stale\x18\x03 \x01(\bR\x05stale\x129\n" +
+	"\n" +
+	"last_heard\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tlastHeard\"Y\n" +
+	"\x12ListAppliedRequest\x12-\n" +
+	"\x06merged\x18\x01 \x01(\v2\x15.federator.v1.VersionR\x06merged\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"h\n" +
+	"\aApplied\x12/\n" +
+	"\aversion\x18\x01 \x01(\v2\x15.federator.v1.VersionR\aversion\x12,\n" +
+	"\x06record\x18\x02 \x01(\v2\x14.federator.v1.RecordR\x06record\"\x17\n" +
 	"\x15ListRegisteredRequest\"e\n" +
 	"\n" +
 	"Registered\x12/\n" +
@@ -676,13 +915,15 @@ const file_federator_region_v1_region_proto_rawDesc = "" +
 	"\n" +
 	"Leadership\x12W\n" +
 	"\bTransfer\x12$.federator.region.v1.TransferRequest\x1a%.federator.region.v1.TransferResponse\x12W\n" +
-	"\bHandOver\x12$.federator.region.v1.TransferRequest\x1a%.federator.region.v1.TransferResponse2\x9b\x02\n" +
+	"\bHandOver\x12$.federator.region.v1.TransferRequest\x1a%.federator.region.v1.TransferResponse2\x80\x03\n" +
 	"\bRecovery\x12c\n" +
 	"\fGetRecipient\x12(.federator.region.v1.GetRecipientRequest\x1a).federator.region.v1.GetRecipientResponse\x12W\n" +
 	"\bSealKeys\x12$.federator.region.v1.SealKeysRequest\x1a%.federator.region.v1.SealKeysResponse\x12Q\n" +
-	"\x06Locate\x12\".federator.region.v1.LocateRequest\x1a#.federator.region.v1.LocateResponse2i\n" +
+	"\x06Locate\x12\".federator.region.v1.LocateRequest\x1a#.federator.region.v1.LocateResponse\x12c\n" +
+	"\fDescribeLoss\x12(.federator.region.v1.DescribeLossRequest\x1a).federator.region.v1.DescribeLossResponse2\xc1\x01\n" +
 	"\x06Copies\x12_\n" +
-	"\x0eListRegistered\x12*.federator.region.v1.ListRegisteredRequest\x1a\x1f.federator.region.v1.Registered0\x012k\n" +
+	"\x0eListRegistered\x12*.federator.region.v1.ListRegisteredRequest\x1a\x1f.federator.region.v1.Registered0\x01\x12V\n" +
+	"\vListApplied\x12'.federator.region.v1.ListAppliedRequest\x1a\x1c.federator.region.v1.Applied0\x012k\n" +
 	"\bClusters\x12_\n" +
 	"\x06Delete\x12).federator.region.v1.DeleteClusterRequest\x1a*.federator.region.v1.DeleteClusterResponseB6Z4github.com/federator/federator/internal/api/regionpbb\x06proto3"
 
@@ -698,7 +939,7 @@ func file_federator_region_v1_region_proto_rawDescGZIP() []byte {
 	return file_federator_region_v1_region_proto_rawDescData
 }
 
-var file_federator_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_federator_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_federator_region_v1_region_proto_goTypes = []any{
 	(*TransferRequest)(nil),       // 0: federator.region.v1.TransferRequest
 	(*TransferResponse)(nil),      // 1: federator.region.v1.TransferResponse
@@ -708,35 +949,48 @@ var file_federator_region_v1_region_proto_goTypes = []any{
 	(*SealKeysResponse)(nil),      // 5: federator.region.v1.SealKeysResponse
 	(*LocateRequest)(nil),         // 6: federator.region.v1.LocateRequest
 	(*LocateResponse)(nil),        // 7: federator.region.v1.LocateResponse
-	(*ListRegisteredRequest)(nil), // 8: federator.region.v1.ListRegisteredRequest
-	(*Registered)(nil),            // 9: federator.region.v1.Registered
-	(*DeleteClusterRequest)(nil),  // 10: federator.region.v1.DeleteClusterRequest
-	(*DeleteClusterResponse)(nil), // 11: federator.region.v1.DeleteClusterResponse
-	(*pb.Version)(nil),            // 12: federator.v1.Version
-	(*pb.Record)(nil),             // 13: federator.v1.Record
+	(*DescribeLossRequest)(nil),   // 8: federator.region.v1.DescribeLossRequest
+	(*DescribeLossResponse)(nil),  // 9: federator.region.v1.DescribeLossResponse
+	(*ListAppliedRequest)(nil),    // 10: federator.region.v1.ListAppliedRequest
+	(*Applied)(nil),               // 11: federator.region.v1.Applied
+	(*ListRegisteredRequest)(nil), // 12: federator.region.v1.ListRegisteredRequest
+	(*Registered)(nil),            // 13: federator.region.v1.Registered
+	(*DeleteClusterRequest)(nil),  // 14: federator.region.v1.DeleteClusterRequest
+	(*DeleteClusterResponse)(nil), // 15: federator.region.v1.DeleteClusterResponse
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*pb.Version)(nil),            // 17: federator.v1.Version
+	(*pb.Record)(nil),             // 18: federator.v1.Record
 }
 var file_federator_region_v1_region_proto_depIdxs = []int32{
-	12, // 0: federator.region.v1.Registered.version:type_name -> federator.v1.Version
-	13, // 1: federator.region.v1.Registered.set:type_name -> federator.v1.Record
-	0,  // 2: federator.region.v1.Leadership.Transfer:input_type -> federator.region.v1.TransferRequest
-	0,  // 3: federator.region.v1.Leadership.HandOver:input_type -> federator.region.v1.TransferRequest
-	2,  // 4: federator.region.v1.Recovery.GetRecipient:input_type -> federator.region.v1.GetRecipientRequest
-	4,  // 5: federator.region.v1.Recovery.SealKeys:input_type -> federator.region.v1.SealKeysRequest
-	6,  // 6: federator.region.v1.Recovery.Locate:input_type -> federator.region.v1.LocateRequest
-	8,  // 7: federator.region.v1.Copies.ListRegistered:input_type -> federator.region.v1.ListRegisteredRequest
-	10, // 8: federator.region.v1.Clusters.Delete:input_type -> federator.region.v1.DeleteClusterRequest
-	1,  // 9: federator.region.v1.Leadership.Transfer:output_type -> federator.region.v1.TransferResponse
-	1,  // 10: federator.region.v1.Leadership.HandOver:output_type -> federator.region.v1.TransferResponse
-	3,  // 11: federator.region.v1.Recovery.GetRecipient:output_type -> federator.region.v1.GetRecipientResponse
-	5,  // 12: federator.region.v1.Recovery.SealKeys:output_type -> federator.region.v1.SealKeysResponse
-	7,  // 13: federator.region.v1.Recovery.Locate:output_type -> federator.region.v1.LocateResponse
-	9,  // 14: federator.region.v1.Copies.ListRegistered:output_type -> federator.region.v1.Registered
-	11, // 15: federator.region.v1.Clusters.Delete:output_type -> federator.region.v1.DeleteClusterResponse
-	9,  // [9:16] is the sub-list for method output_type
-	2,  // [2:9] is the sub-list for method input_type
-	2,  // [2:2] is the sub-list for extension type_name
-	2,  // [2:2] is the sub-list for extension extendee
-	0,  // [0:2] is the sub-list for field type_name
+	16, // 0: federator.region.v1.DescribeLossResponse.last_heard:type_name -> google.protobuf.Timestamp
+	17, // 1: federator.region.v1.ListAppliedRequest.merged:type_name -> federator.v1.Version
+	17, // 2: federator.region.v1.Applied.version:type_name -> federator.v1.Version
+	18, // 3: federator.region.v1.Applied.record:type_name -> federator.v1.Record
+	17, // 4: federator.region.v1.Registered.version:type_name -> federator.v1.Version
+	18, // 5: federator.region.v1.Registered.set:type_name -> federator.v1.Record
+	0,  // 6: federator.region.v1.Leadership.Transfer:input_type -> federator.region.v1.TransferRequest
+	0,  // 7: federator.region.v1.Leadership.HandOver:input_type -> federator.region.v1.TransferRequest
+	2,  // 8: federator.region.v1.Recovery.GetRecipient:input_type -> federator.region.v1.GetRecipientRequest
+	4,  // 9: federator.region.v1.Recovery.SealKeys:input_type -> federator.region.v1.SealKeysRequest
+	6,  // 10: federator.region.v1.Recovery.Locate:input_type -> federator.region.v1.LocateRequest
+	8,  // 11: federator.region.v1.Recovery.DescribeLoss:input_type -> federator.region.v1.DescribeLossRequest
+	12, // 12: federator.region.v1.Copies.ListRegistered:input_type -> federator.region.v1.ListRegisteredRequest
+	10, // 13: federator.region.v1.Copies.ListApplied:input_type -> federator.region.v1.ListAppliedRequest
+	14, // 14: federator.region.v1.Clusters.Delete:input_type -> federator.region.v1.DeleteClusterRequest
+	1,  // 15: federator.region.v1.Leadership.Transfer:output_type -> federator.region.v1.TransferResponse
+	1,  // 16: federator.region.v1.Leadership.HandOver:output_type -> federator.region.v1.TransferResponse
+	3,  // 17: federator.region.v1.Recovery.GetRecipient:output_type -> federator.region.v1.GetRecipientResponse
+	5,  // 18: federator.region.v1.Recovery.SealKeys:output_type -> federator.region.v1.SealKeysResponse
+	7,  // 19: federator.region.v1.Recovery.Locate:output_type -> federator.region.v1.LocateResponse
+	9,  // 20: federator.region.v1.Recovery.DescribeLoss:output_type -> federator.region.v1.DescribeLossResponse
+	13, // 21: federator.region.v1.Copies.ListRegistered:output_type -> federator.region.v1.Registered
+	11, // 22: federator.region.v1.Copies.ListApplied:output_type -> federator.region.v1.Applied
+	15, // 23: federator.region.v1.Clusters.Delete:output_type -> federator.region.v1.DeleteClusterResponse
+	15, // [15:24] is the sub-list for method output_type
+	6,  // [6:15] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_federator_region_v1_region_proto_init() }
@@ -750,7 +1004,7 @@ func file_federator_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_region_v1_region_proto_rawDesc), len(file_federator_region_v1_region_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -170,6 +170,7 @@ const (
 	Recovery_GetRecipient_FullMethodName = "/federator.region.v1.Recovery/GetRecipient"
 	Recovery_SealKeys_FullMethodName     = "/federator.region.v1.Recovery/SealKeys"
 	Recovery_Locate_FullMethodName       = "/federator.region.v1.Recovery/Locate"
+	Recovery_DescribeLoss_FullMethodName = "/federator.region.v1.Recovery/DescribeLoss"
 )
 
 // RecoveryClient is the client API for Recovery service.
@@ -184,6 +185,8 @@ type RecoveryClient interface {
 	SealKeys(ctx context.Context, in *SealKeysRequest, opts ...grpc.CallOption) (*SealKeysResponse, error)
 	// Locate makes this replica connect to a replica of another region, whose address its backup lacks.
 	Locate(ctx context.Context, in *LocateRequest, opts ...grpc.CallOption) (*LocateResponse, error)
+	// DescribeLoss says what the deletion of another region would discard, as far as this replica knows.
+	DescribeLoss(ctx context.Context, in *DescribeLossRequest, opts ...grpc.CallOption) (*DescribeLossResponse, error)
 }
 
 type recoveryClient struct {
@@ -224,6 +227,16 @@ func (c *recoveryClient) Locate(ctx context.Context, in *LocateRequest, opts ...
 	return out, nil
 }
 
+func (c *recoveryClient) DescribeLoss(ctx context.Context, in *DescribeLossRequest, opts ...grpc.CallOption) (*DescribeLossResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeLossResponse)
+	err := c.cc.Invoke(ctx, Recovery_DescribeLoss_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RecoveryServer is the server API for Recovery service.
 // All implementations must embed UnimplementedRecoveryServer
 // for forward compatibility.
@@ -236,6 +249,8 @@ type RecoveryServer interface {
 	SealKeys(context.Context, *SealKeysRequest) (*SealKeysResponse, error)
 	// Locate makes this replica connect to a replica of another region, whose address its backup lacks.
 	Locate(context.Context, *LocateRequest) (*LocateResponse, error)
+	// DescribeLoss says what the deletion of another region would discard, as far as this replica knows.
+	DescribeLoss(context.Context, *DescribeLossRequest) (*DescribeLossResponse, error)
 	mustEmbedUnimplementedRecoveryServer()
 }
 
@@ -254,6 +269,9 @@ func (UnimplementedRecoveryServer) SealKeys(context.Context, *SealKeysRequest) (
 }
 func (UnimplementedRecoveryServer) Locate(context.Context, *LocateRequest) (*LocateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Locate not implemented")
+}
+func (UnimplementedRecoveryServer) DescribeLoss(context.Context, *DescribeLossRequest) (*DescribeLossResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeLoss not implemented")
 }
 func (UnimplementedRecoveryServer) mustEmbedUnimplementedRecoveryServer() {}
 func (UnimplementedRecoveryServer) testEmbeddedByValue()                  {}
@@ -330,6 +348,24 @@ func _Recovery_Locate_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Recovery_DescribeLoss_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeLossRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RecoveryServer).DescribeLoss(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Recovery_DescribeLoss_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RecoveryServer).DescribeLoss(ctx, req.(*DescribeLossRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Recovery_ServiceDesc is the grpc.ServiceDesc for Recovery service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -349,6 +385,10 @@ var Recovery_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Locate",
 			Handler:    _Recovery_Locate_Handler,
 		},
+		{
+			MethodName: "DescribeLoss",
+			Handler:    _Recovery_DescribeLoss_Handler,
+		},
 	},
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "federator/region/v1/region.proto",
@@ -356,6 +396,7 @@ var Recovery_ServiceDesc = grpc.ServiceDesc{
 
 const (
 	Copies_ListRegistered_FullMethodName = "/federator.region.v1.Copies/ListRegistered"
+	Copies_ListApplied_FullMethodName    = "/federator.region.v1.Copies/ListApplied"
 )
 
 // CopiesClient is the client API for Copies service.
@@ -367,6 +408,9 @@ type CopiesClient interface {
 	// ListRegistered sends the version of the copy, and then the endpoints that machines have registered. It sends nothing
 	// if there is no copy.
 	ListRegistered(ctx context.Context, in *ListRegisteredRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Registered], error)
+	// ListApplied sends the version of the newest copy from before the caller's new epoch. If that is later than what the caller has,
+	// its clusters and applied services follow. It sends nothing if the caller need not ask again.
+	ListApplied(ctx context.Context, in *ListAppliedRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Applied], error)
 }
 
 type copiesClient struct {
@@ -396,6 +440,25 @@ func (c *copiesClient) ListRegistered(ctx context.Context, in *ListRegisteredReq
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Copies_ListRegisteredClient = grpc.ServerStreamingClient[Registered]
 
+func (c *copiesClient) ListApplied(ctx context.Context, in *ListAppliedRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Applied], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Copies_ServiceDesc.Streams[1], Copies_ListApplied_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ListAppliedRequest, Applied]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Copies_ListAppliedClient = grpc.ServerStreamingClient[Applied]
+
 // CopiesServer is the server API for Copies service.
 // All implementations must embed UnimplementedCopiesServer
 // for forward compatibility.
@@ -405,6 +468,9 @@ type CopiesServer interface {
 	// ListRegistered sends the version of the copy, and then the endpoints that machines have registered. It sends nothing
 	// if there is no copy.
 	ListRegistered(*ListRegisteredRequest, grpc.ServerStreamingServer[Registered]) error
+	// ListApplied sends the version of the newest copy from before the caller's new epoch. If that is later than what the caller has,
+	// its clusters and applied services follow. It sends nothing if the caller need not ask again.
+	ListApplied(*ListAppliedRequest, grpc.ServerStreamingServer[Applied]) error
 	mustEmbedUnimplementedCopiesServer()
 }
 
@@ -417,6 +483,9 @@ type UnimplementedCopiesServer struct{}
 
 func (UnimplementedCopiesServer) ListRegistered(*ListRegisteredRequest, grpc.ServerStreamingServer[Registered]) error {
 	return status.Error(codes.Unimplemented, "method ListRegistered not implemented")
+}
+func (UnimplementedCopiesServer) ListApplied(*ListAppliedRequest, grpc.ServerStreamingServer[Applied]) error {
+	return status.Error(codes.Unimplemented, "method ListApplied not implemented")
 }
 func (UnimplementedCopiesServer) mustEmbedUnimplementedCopiesServer() {}
 func (UnimplementedCopiesServer) testEmbeddedByValue()                {}
@@ -450,6 +519,17 @@ func _Copies_ListRegistered_Handler(srv interface{}, stream grpc.ServerStream) e
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Copies_ListRegisteredServer = grpc.ServerStreamingServer[Registered]
 
+func _Copies_ListApplied_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ListAppliedRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(CopiesServer).ListApplied(m, &grpc.GenericServerStream[ListAppliedRequest, Applied]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Copies_ListAppliedServer = grpc.ServerStreamingServer[Applied]
+
 // Copies_ServiceDesc is the grpc.ServiceDesc for Copies service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -461,6 +541,11 @@ var Copies_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ListRegistered",
 			Handler:       _Copies_ListRegistered_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "ListApplied",
+			Handler:       _Copies_ListApplied_Handler,
 			ServerStreams: true,
 		},
 	},

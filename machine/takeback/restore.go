@@ -1,9 +1,10 @@
-// Package leaserestore gives a restored region the endpoints that its machines have registered since the backup.
+// Package takeback gives a restored region what the other regions know of its services since the backup: the endpoints that its
+// machines have registered, and the services that operators have applied; see [Applied].
 //
 // Machines that know only the region's former addresses cannot register again, although their programs still run. The other
 // regions have the region's last published state, and lose it with its next epoch. So before that epoch begins, the leader
 // copies the registered endpoints from them into Raft. The health owner then holds them like any that it finds there.
-package leaserestore
+package takeback
 
 import (
 	"context"
@@ -39,18 +40,23 @@ type Restorer struct {
 	Region  *consensus.Region
 	Members *membership.Members
 	Peers   *membership.Peers
+	Applied *Applied
 	Probe   func(context.Context, probe.Target) error
 	Log     *slog.Logger
 
 	unanswered int
+	unfinished int // how often the applied services took a whole run
 	writing    atomic.Bool
 }
 
 // IsWriting reports whether the clusters must stay without a health owner for the moment.
 func (r *Restorer) IsWriting() bool { return r.writing.Load() }
 
-// Restore copies the registered endpoints from the region with the newest copy. After an error, call it again.
+// Restore copies the applied services and the registered endpoints from the region with the newest copy. After an error, call it again.
 func (r *Restorer) Restore(ctx context.Context) error {
+	if err := r.Applied.begin(); err != nil {
+		return err
+	}
 	copied, err := r.fetchNewest(ctx)
 	if err != nil {
 		if r.unanswered++; r.unanswered < maxAttempts {
@@ -61,6 +67,14 @@ func (r *Restorer) Restore(ctx context.Context) error {
 	r.unanswered = 0
 	if copied == nil {
 		return nil
+	}
+	// The applied services can also follow in the new epoch, but clients would get the old ones meanwhile.
+	if r.unfinished < maxAttempts {
+		r.Applied.ask(ctx, r.Members.Of(copied.region), 0)
+		if err := ctx.Err(); err != nil {
+			r.unfinished++
+			return fmt.Errorf("take back the applied services: %w", err)
+		}
 	}
 	gone := r.findGone(ctx, copied.sets)
 	keys := map[catalog.SetKey]bool{}

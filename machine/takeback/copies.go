@@ -1,4 +1,4 @@
-package leaserestore
+package takeback
 
 import (
 	"context"
@@ -109,14 +109,21 @@ func fetch(ctx context.Context, conn *grpc.ClientConn) (*regionCopy, error) {
 	return nil, fmt.Errorf("expected at most %d endpoints", maxEndpoints)
 }
 
-// Feature answers the restored regions.
-func Feature(members *membership.Members) feature.Feature {
-	return feature.Feature{Register: func(s grpc.ServiceRegistrar) { regionpb.RegisterCopiesServer(s, &server{members: members}) }}
+// Feature answers the restored regions, and continues this region's own restore.
+func Feature(applied *Applied, superseded *Superseded) feature.Feature {
+	return feature.Feature{
+		Run: []func(context.Context) error{applied.Run, superseded.Run},
+		Register: func(s grpc.ServiceRegistrar) {
+			regionpb.RegisterCopiesServer(s, &server{members: applied.members, superseded: superseded})
+		},
+		Snapshot: func() feature.Snapshot { return snapshot(applied, superseded) },
+	}
 }
 
 type server struct {
 	regionpb.UnimplementedCopiesServer
-	members *membership.Members
+	members    *membership.Members
+	superseded *Superseded
 }
 
 // ListRegistered implements [regionpb.CopiesServer].

@@ -1,4 +1,4 @@
-package leaserestore
+package takeback
 
 import (
 	"net/netip"
