@@ -3,9 +3,12 @@ package agent
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
@@ -13,6 +16,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/regionpb"
+	"github.com/federator/federator/internal/brief"
 )
 
 func (a *app) regionCmd() *cobra.Command {
@@ -62,6 +66,9 @@ func (a *app) regionRemoveCmd() *cobra.Command {
 		})
 	cmd.Long = `Permanently remove a region from the federation. To return, it must join again.
 
+The command first warns of what goes with the region: its applied services, and the writes that
+no other region has received.
+
 A majority of the other regions must approve. A region approves automatically while it
 cannot reach REGION, or for one hour after an admin runs this command there with --force.
 
@@ -70,10 +77,42 @@ The root is then replaced, so that workloads refuse the region's certificates wi
 	cmd.Flags().BoolVar(&request.Force, "force", false, "approve even if REGION still answers; in the authority region, also proceed without unreachable regions")
 	var yes bool
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	cmd.PreRunE = func(_ *cobra.Command, args []string) error {
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		err := a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
+			loss, err := regionpb.NewRecoveryClient(conn).DescribeLoss(ctx, &regionpb.DescribeLossRequest{Region: args[0]})
+			for _, warning := range lossWarnings(args[0], loss, err) {
+				a.Progress("warning: " + warning)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
 		return a.Confirm(yes, "Permanently remove region "+args[0]+"? To return, it must join again with empty data directories.")
 	}
 	return cmd
+}
+
+// lossWarnings says what the deletion of a region discards. err is that of the question, which release 0.8 does not know.
+func lossWarnings(region string, loss *regionpb.DescribeLossResponse, err error) (warnings []string) {
+	if err != nil && status.Code(err) != codes.NotFound { // the deletion itself deals with an unknown name
+		return []string{"cannot tell whether region " + region + " has writes that no other region has: " + status.Convert(err).Message()}
+	}
+	if names := loss.GetObjects(); len(names) > 0 {
+		warnings = append(warnings, "no other region stores the last write of these objects, which is discarded: "+brief.List(names, 50))
+	}
+	if n := int(loss.GetAppliedServices()); n > 0 {
+		warnings = append(warnings, "region "+region+" is deleted with its "+brief.Count(n, "applied service"))
+	}
+	if loss.GetStale() {
+		since := "the connected replica started"
+		if at := loss.GetLastHeard(); at != nil {
+			since = at.AsTime().Format(time.RFC3339)
+		}
+		warnings = append(warnings, "nothing has arrived from region "+region+" since "+since+", and any later write there is discarded; "+
+			"to print the objects of its backup, run: federator get KIND --from-backup FILE --key-file KEY")
+	}
+	return warnings
 }
 
 func (a *app) regionLocateCmd() *cobra.Command {
