@@ -188,6 +188,9 @@ func decodeThen[T any](raw json.RawMessage, f func(T)) error {
 
 func sortedKeys[V any](m map[catalog.ObjectKey]V) []catalog.ObjectKey {
 	return slices.SortedFunc(maps.Keys(m), func(a, b catalog.ObjectKey) int {
+		if a.Kind == b.Kind { // the same order, without building two strings
+			return strings.Compare(a.Name, b.Name)
+		}
 		return strings.Compare(a.String(), b.String())
 	})
 }
