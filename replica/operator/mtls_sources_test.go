@@ -9,7 +9,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/test/support/must"
@@ -20,7 +19,7 @@ import (
 func TestClustersMTLSRequirementIsLiftedOnlyAfterItsObjectIsDeleted(t *testing.T) {
 	f := newFixture(t)
 	f.apply(cartWithIdentities("shop/cart"))
-	_, err := f.server.Store.Propose(f.localContext(), &state.RaiseProtocol{Protocol: raftprotocol.Traffic})
+	_, err := f.server.Store.Propose(f.localContext(), &state.RaiseProtocol{Protocol: state.Protocol})
 	must.OK(f.t, err)
 	const objectExists, objectDeleted = false, true
 	fromCluster := func(removed bool) {
