@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/maintenance"
+	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/peering/machinetoken"
@@ -76,6 +77,9 @@ func DeleteLeftovers(ctx context.Context, region *consensus.Region, view *catalo
 		}
 		// The deletion must outrank the version in effect, which this region may not have stored yet.
 		_, err := region.Propose(ctx, meta, state.AdoptBeforeWrite(o))
+		if err == nil && o.Kind == token.KindMachine { // or a concurrent redemption could bring the token back
+			_, err = region.Propose(ctx, meta, &state.PutObject{ObjectKey: provenance.RevocationKey(o), Spec: []byte("{}")})
+		}
 		if err == nil {
 			_, err = region.Propose(ctx, meta, &state.PutObject{ObjectKey: o.ObjectKey, Deleted: true})
 		}

@@ -10,6 +10,8 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/ca/federatedbundles"
 	"github.com/federator/federator/federation/ca/rotation"
+	"github.com/federator/federator/federation/objects"
+	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds/bundle"
@@ -227,6 +229,21 @@ func trustCases() []problemCase {
 			v.UnsignedCopies = []catalog.Copy{{Holder: "eu-central", Object: object(catalog.KindPolicy, "default", catalog.Policy{})}}
 		},
 		want:     []finding{{Severity: "warning", Code: "object-unsigned", Subject: "region eu-central"}},
+		wantText: "policy/default",
+	}, {
+		name: "only an old backup has an object",
+		setup: func(v *View) {
+			lost := state.Overwritten{Object: *object(catalog.KindPolicy, "default", catalog.Policy{}), At: noon}
+			v.Features = append(v.Features, objects.Snapshot{Undecided: []state.Overwritten{lost}})
+		},
+		want:     []finding{{Severity: "warning", Code: "objects-undecided", Subject: "region us-west"}},
+		wantText: "policy/default",
+	}, {
+		name: "the region lacks an object in its name",
+		setup: func(v *View) {
+			v.Features = append(v.Features, objects.Snapshot{Disowned: []catalog.ObjectKey{{Kind: catalog.KindPolicy, Name: "default"}}})
+		},
+		want:     []finding{{Severity: "warning", Code: "objects-disowned", Subject: "region us-west"}},
 		wantText: "policy/default",
 	}, {
 		name: "a foreign bundle cannot be fetched",

@@ -52,7 +52,7 @@ var (
 	codeNeedsEpoch = problem.Declare("needs-epoch", problem.Error, "Region is waiting for a new epoch",
 		"The region was recovered or restored, and is waiting for a new epoch from the authority region.")
 	codeObjectsSuspect = problem.Declare("objects-suspect", problem.Warning, "Restored region is waiting for policies",
-		"The region was restored, and is waiting for the policies of the other regions.")
+		"The region was restored, and [not every other region has answered yet](consistency.md#after-a-restore).")
 )
 
 func (v *View) checkReady() []feature.Problem {

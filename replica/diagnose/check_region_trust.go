@@ -94,7 +94,7 @@ func (v *View) checkSignatures() (out []feature.Problem) {
 			Affects:  feature.OfRegion(holder),
 			Expected: "it replicates only objects that their regions have signed",
 			Found:    "these objects are not signed, and are ignored here: " + brief.List(names, maxNamed),
-			Action:   "run the check again: a signature arrives about a second after its write, and old copies disappear after a restore or a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})
+			Action:   "run the check again: a signature arrives about a second after its write, and forged copies disappear after a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})
 	}
 	return out
 }

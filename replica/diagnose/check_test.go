@@ -313,7 +313,7 @@ func raftCases() []problemCase {
 		name:     "the objects may be old",
 		setup:    func(v *View) { v.About.ObjectsSuspect = true },
 		want:     []finding{{Severity: "warning", Code: "objects-suspect", Subject: "region us-west"}},
-		wantText: "synchronized",
+		wantText: "votes on no drill",
 	}, {
 		name:     "another region reports this region as removed",
 		setup:    func(v *View) { v.region("eu-central").Link.RemovedEpoch = 1 },

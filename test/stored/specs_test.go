@@ -34,6 +34,13 @@ import (
 // list is a spec whose only field is a list.
 type list[Entry any] map[string][]Entry
 
+// provenanceRecord has the fields of the type that package provenance does not export.
+type provenanceRecord struct {
+	Chain     provenance.Chain `json:"chain"`
+	Creations []map[string]any `json:"creations,omitempty"`
+	Known     map[string]int64 `json:"known,omitempty"`
+}
+
 // specTypes returns the Go type of the spec of every stored kind.
 func specTypes() map[catalog.ObjectKind]reflect.Type {
 	types := map[catalog.ObjectKind]reflect.Type{
@@ -66,14 +73,14 @@ func specTypes() map[catalog.ObjectKind]reflect.Type {
 		"mtls":                 reflect.TypeFor[catalog.MTLS](),
 		"networkgateway":       reflect.TypeFor[catalog.Gateway](),
 		"operator":             reflect.TypeFor[catalog.Operator](),
-		"provenance":           reflect.TypeFor[map[string]provenance.Chain](),
+		"provenance":           reflect.TypeFor[provenanceRecord](),
 		"regiontrust":          reflect.TypeFor[catalog.RegionTrust](),
 		"removal":              reflect.TypeFor[catalog.Removal](),
 		"replicapauses":        reflect.TypeFor[selfcheck.Pauses](),
 		"rollout-ballot":       reflect.TypeFor[canary.Ballot](),
 		"rollout-run":          reflect.TypeFor[canary.Rollout](),
 		"scoped-evacuation":    reflect.TypeFor[catalog.ScopedEvacuation](),
-		"signature":            reflect.TypeFor[catalog.Signature](),
+		"signature":            reflect.TypeFor[map[string]any](), // nothing reads these lists of release 0.8 and earlier
 		"trustdomain":          reflect.TypeFor[bundle.Partner](),
 		"tunnelgeneration":     reflect.TypeFor[catalog.TunnelGeneration](),
 	}

@@ -126,6 +126,9 @@ func checkDataDirectory(t *testing.T, dir datadir.Dir, backup []byte) {
 	})
 }
 
+// tombstoneAcks matches the regions that had a tombstone. Replication no longer carries them.
+var tombstoneAcks = regexp.MustCompile(`"deleted":true,"acks":\[[^\]]*\]`)
+
 // checkImportCache compares the cached records of each region with those in the region's own backup.
 func checkImportCache(t *testing.T, dir datadir.Dir, backups map[string][]byte) {
 	var found []string
@@ -137,7 +140,11 @@ func checkImportCache(t *testing.T, dir datadir.Dir, backups map[string][]byte) 
 			records = append(records, frame{Kind: "record", Value: must.Get(json.Marshal(record))})
 		}
 		backup := backups[cached.Region]
-		expectFrames(t, only(framesOf(t, backup), "record"), records)
+		want := only(framesOf(t, backup), "record")
+		for i := range want {
+			want[i].Value = tombstoneAcks.ReplaceAll(want[i].Value, []byte(`"deleted":true`))
+		}
+		expectFrames(t, want, records)
 		if manifest, _ := readBackup(t, backup); cached.Version != manifest.Version {
 			t.Errorf("region %s: expected version %s, found %s", cached.Region, manifest.Version, cached.Version)
 		}
@@ -148,6 +155,7 @@ func checkImportCache(t *testing.T, dir datadir.Dir, backups map[string][]byte) 
 }
 
 // checkRestore restores a backup, and opens the result. A restore replaces the replicas and their leases, and drops the tokens.
+// It marks the objects of these releases as unconfirmed.
 func checkRestore(t *testing.T, options replica.RestoreOptions, dir, region string) {
 	backup := stateOf(t, dir, region)
 	manifest, _ := readBackup(t, backup)
@@ -160,6 +168,9 @@ func checkRestore(t *testing.T, options replica.RestoreOptions, dir, region stri
 			return bytes.HasPrefix(f.Value, []byte(`{"replica":`)) || bytes.HasPrefix(f.Value, []byte(`{"cluster":{`)) ||
 				f.Kind == "audit" && bytes.Contains(f.Value, []byte(`"action":"restore"`))
 		})
+		for i := range frames {
+			frames[i].Value = bytes.Replace(frames[i].Value, []byte(`,"unconfirmed":true`), nil, 1)
+		}
 		return only(frames, "record", "history", "grave", "acked", "secret", "registry", "audit")
 	}
 	openRaft(t, datadir.Dir(options.DataDir), 1).Read(func(s *state.State) {

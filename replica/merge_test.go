@@ -3,7 +3,9 @@ package replica
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -189,6 +191,40 @@ func TestRestoreReportsNoEditAsLost(t *testing.T) {
 		f.wait(10 * time.Second)
 		if region := f.regions[0]; (simReports{region: f.problems(f.node(1, 1))}).has(region, "write-lost", "") {
 			f.t.Error("check reports a lost write")
+		}
+	})
+}
+
+// r3 gets a change of r1 only through r2. It must never have a part of it, also if r2 stores it together with others.
+func TestForwardedChangeTakesEffectAtOnce(t *testing.T) {
+	t.Parallel()
+	simulate(t, []int{1, 1, 1}, func(f *simFederation) {
+		const changes, objects = 3, 40
+		spec := []byte(`{"regionOrder":["` + strings.Repeat("r", 20_000) + `"]}`) // two changes exceed a usual command
+		f.cut(allPackets, 1, 3)
+		f.cut(allPackets, 3, 1)
+		f.crash(f.node(2, 1))
+		for change := range changes {
+			var puts []state.Command
+			for i := range objects {
+				puts = append(puts, &state.PutObject{ObjectKey: policyKey(fmt.Sprint(change, "-", i)), Spec: spec})
+			}
+			f.propose(f.node(1, 1), state.Batch(puts...))
+			f.wait(10 * time.Millisecond)
+		}
+		view := f.node(3, 1).catalog
+		watch := view.Watch()
+		defer watch.Close()
+		f.start(f.node(2, 1))
+		for timeout, got := time.After(time.Minute), 0; got < changes*objects; watch.Take() {
+			select {
+			case <-watch.Changed():
+			case <-timeout:
+				f.t.Fatalf("r3 has %d policies", got)
+			}
+			if got = len(view.Objects(catalog.KindPolicy)); got%objects != 0 {
+				f.t.Fatalf("r3 has %d policies, which is a part of a change", got)
+			}
 		}
 	})
 }
