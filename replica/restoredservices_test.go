@@ -130,7 +130,7 @@ func TestAppliedServicesSurvive(t *testing.T) {
 	run("a copy that is older than the backup", []int{1, 1}, func(f *simFederation) {
 		n := f.node(2, 1)
 		f.applyHosts(n, before)
-		f.split(allPackets, 2)
+		f.kill(f.node(1, 1)) // the end of a short partition would still deliver the changes
 		f.applyHosts(n, changes)
 		f.takeBackup(n)
 		f.restore(n.home, false)
