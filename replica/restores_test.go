@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/replica/operator"
 	"github.com/federator/federator/test/support/must"
@@ -134,8 +135,8 @@ func (p *restorePlay) play() {
 		p.save(region)
 	}
 	steps := []func(){
-		p.write, p.write, p.write, p.write, p.changeAdmin, p.changeAdmin, p.changeTrust, p.addRegion, p.partition, p.partition, p.heal,
-		func() { p.save(p.anyRegion()) }, func() { p.save(p.anyRegion()) }, p.putBack, p.restoreSome,
+		p.write, p.write, p.write, p.changeAdmin, p.changeAdmin, p.changeTrust, p.addRegion, p.addRegion, p.partition, p.partition, p.heal,
+		p.writeAndSave, p.writeAndSave, func() { p.save(p.anyRegion()) }, p.putBack, p.restoreSome,
 	}
 	for range 6 + p.random.IntN(10) {
 		choose(p.random.Int(), steps...)()
@@ -149,8 +150,20 @@ func (p *restorePlay) play() {
 
 func (p *restorePlay) anyRegion() *simRegion { return choose(p.random.Int(), p.running()...).home }
 
-func (p *restorePlay) write() {
-	n, name := p.anyRegion().nodes[0], choose(p.random.Int(), "shop/a", "shop/b", "shop/c")
+func (p *restorePlay) write() { p.writeAt(p.anyRegion()) }
+
+// writeAndSave makes it likely that a backup is the only copy of a write.
+func (p *restorePlay) writeAndSave() {
+	region := p.anyRegion()
+	if p.random.IntN(2) == 0 {
+		p.split(allPackets, region.number)
+	}
+	p.writeAt(region)
+	p.save(region)
+}
+
+func (p *restorePlay) writeAt(region *simRegion) {
+	n, name := region.nodes[0], choose(p.random.Int(), "shop/a", "shop/b", "shop/c", fmt.Sprint("shop/new-", p.ledger.commands))
 	if p.random.IntN(3) == 0 {
 		_ = p.deletePolicy(n, name)
 	} else {
@@ -242,11 +255,18 @@ func (p *restorePlay) restoreSome() {
 	for _, i := range p.random.Perm(len(p.regions)) {
 		if region := p.regions[i]; len(p.backups[region]) > 0 && (len(lost) == 0 || p.random.IntN(share) == 0) {
 			lost = append(lost, region)
-			p.kill(region.nodes[0])
 		}
 	}
+	if p.random.IntN(2) == 0 { // they find each other first
+		p.heal()
+		p.split(allPackets, lists.Map(lost, func(r *simRegion) byte { return r.number })...)
+	}
 	for _, region := range lost {
-		region.backup = choose(p.random.Int(), p.backups[region]...)
+		p.kill(region.nodes[0])
+	}
+	for _, region := range lost {
+		backups := p.backups[region]
+		region.backup = choose(p.random.Int(), backups[len(backups)-1], choose(p.random.Int(), backups...))
 		p.held[region] = maps.Clone(p.heldBy[region.backup])
 		p.restore(region, p.random.IntN(3) == 0)
 		region.moved = true // so that the operator runs "region locate" if check advises it, also at the old address
