@@ -47,7 +47,7 @@ type Gateway struct {
 	Advertise []string `json:"advertise,omitempty"`
 	// Withdrawn is set by the region's leader while the gateway is draining or does not answer.
 	Withdrawn bool `json:"withdrawn,omitempty"`
-	// Balances is set once the gateway has accepted a configuration that supports balancing lanes.
+	// Balances is always written as true. Replicas of release 0.8.0 use no balancing lanes without it.
 	Balances bool `json:"balances,omitempty"`
 }
 
@@ -94,8 +94,6 @@ type GatewayPool struct {
 	// Gateways is ordered by name, and never empty.
 	Gateways   []Gateway
 	Generation TunnelGeneration
-	// Balances is true if the gateways that are not withdrawn support balancing lanes.
-	Balances bool
 }
 
 // Advertised returns the addresses that the gateways of other networks dial, in order. It leaves out
@@ -153,9 +151,6 @@ func (c *Catalog) gatewayPools(gateways []*Object, networkOfRegion map[string]st
 		if p := pools[region]; len(p.Gateways) < MaxGateways {
 			p.Gateways = append(p.Gateways, *g)
 		}
-	}
-	for _, p := range pools {
-		p.Balances = !slices.ContainsFunc(p.Gateways, func(g Gateway) bool { return !g.Balances && !g.Withdrawn })
 	}
 	return pools
 }

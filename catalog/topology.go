@@ -92,8 +92,6 @@ type Path struct {
 	Gateways []netip.Addr
 	// Generation selects one of a lane's two ports. A change makes clients reconnect; see [TunnelGeneration.Clients].
 	Generation uint64
-	// Balances is true if the gateways at both ends support balancing lanes.
-	Balances bool
 }
 
 // Entrances returns up to n gateway addresses that clients dial for the [Lane] with that number, or none if lane is 0 (no lane).
@@ -153,7 +151,7 @@ func (t *Topology) pathTo(region string) Path {
 			connected = append(connected, g.Address)
 		}
 	}
-	p := Path{State: PathUp, Gateways: connected, Generation: remote.Generation.Clients, Balances: local.Balances && remote.Balances}
+	p := Path{State: PathUp, Gateways: connected, Generation: remote.Generation.Clients}
 	if len(ready) == 0 {
 		p.State, p.Gateways = PathNoLocalGateway, all
 	} else if len(connected) == 0 {

@@ -57,11 +57,11 @@ func (f *Facts) balancers() *balancerFacts {
 func (b *balancerFacts) lookAtOwn(ctx context.Context, c *laptop.Cluster) {
 	b.addresses = map[string]string{}
 	b.lacks = map[string]string{}
-	record := func(name string, protocol corev1.Protocol) *corev1.Service {
+	record := func(name string, protocol corev1.Protocol) {
 		s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			b.missing = append(b.missing, name)
-			return nil
+			return
 		}
 		hosts, lacks := pod.Outside(s, protocol)
 		b.addresses[name] = ""
@@ -70,14 +70,11 @@ func (b *balancerFacts) lookAtOwn(ctx context.Context, c *laptop.Cluster) {
 		} else {
 			b.lacks[name] = lacks
 		}
-		return s
 	}
 	for n := range b.replicas {
 		name := fmt.Sprintf("federator-%d", n)
-		peer := record(name, corev1.ProtocolTCP)
-		if peer == nil || !pod.Passes(peer, corev1.ProtocolUDP) { // in release 0.1, this Service also carries the gossip
-			record(pod.GossipService(name), corev1.ProtocolUDP)
-		}
+		record(name, corev1.ProtocolTCP)
+		record(pod.GossipService(name), corev1.ProtocolUDP)
 	}
 }
 

@@ -106,7 +106,8 @@ func TestLookFindsLoadBalancersOfEachPod(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	add("federator-0", "192.0.2.1", corev1.ProtocolTCP, corev1.ProtocolUDP) // an earlier release created one Service for both protocols
+	add("federator-0", "192.0.2.1", corev1.ProtocolTCP)
+	add("federator-0-gossip", "192.0.2.1", corev1.ProtocolUDP)
 	add("federator-1", "192.0.2.2", corev1.ProtocolTCP)
 	add("federator-1-gossip", "192.0.2.3", corev1.ProtocolUDP)
 	f := Facts{Expose: "loadbalancer", Replicas: 2}
@@ -121,8 +122,8 @@ func TestLookFindsLoadBalancersOfEachPod(t *testing.T) {
 		}
 		return message
 	}
-	if message := problems(); message != "" || len(f.Balancers) != 3 {
-		t.Errorf("expected nothing to be wrong with 3 Services, found %v, %s", f.Balancers, message)
+	if message := problems(); message != "" || len(f.Balancers) != 4 {
+		t.Errorf("expected nothing to be wrong with 4 Services, found %v, %s", f.Balancers, message)
 	}
 	f.Replicas = 3
 	add("federator-2", "192.0.2.4", corev1.ProtocolTCP)

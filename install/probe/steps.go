@@ -104,11 +104,7 @@ func (c *cluster) start(ctx context.Context, name string) error {
 func (c *cluster) whyNotReady(ctx context.Context, p *corev1.Pod) error {
 	for _, s := range p.Status.ContainerStatuses {
 		if ended := s.State.Terminated; ended != nil {
-			err := permanent{fmt.Errorf("the pod has exited with code %d: %s %s", ended.ExitCode, ended.Reason, ended.Message)}
-			if strings.Contains(ended.Message, "unknown command") {
-				return advise(err, "the installed release is too old for --probe; upgrade it")
-			}
-			return err
+			return permanent{fmt.Errorf("the pod has exited with code %d: %s %s", ended.ExitCode, ended.Reason, ended.Message)}
 		}
 	}
 	for _, s := range p.Status.InitContainerStatuses {

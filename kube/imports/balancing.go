@@ -103,7 +103,7 @@ func (c *chooser) useBalancingLanes(in *Input, targets *targetPorts) {
 		b := first.Remote.Backend()
 		_, gateways := c.firstLane(in, targets.class, first)
 		ports := targets.balancingPorts(first)
-		if !in.topology().Paths[b.Region].Balances || len(gateways) == 0 || len(ports) == 0 ||
+		if len(gateways) == 0 || len(ports) == 0 ||
 			!set.gatewayAgrees(b, in.remotePort(first, targets.class, targets.exposes[first.Cluster][0].index)) {
 			continue
 		}

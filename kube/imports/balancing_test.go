@@ -54,9 +54,6 @@ func TestBalancingLanesAreListedOnlyWhereTheGatewayChoosesAsTheResolutionDoes(t 
 			n.setGateways("192.0.2.1")
 		}, targetCounts{toAllPods: 4, {Local: true}: 4}},
 		"the proxy supports one target port": {func(_ *testing.T, n *networked) { n.in.onePort = true }, targetCounts{toAllPods: 2}},
-		"the remote gateways do not support it": {func(_ *testing.T, n *networked) {
-			n.change(func(t *catalog.Topology) { t.Pools["us-east"].Balances = false })
-		}, targetCounts{toOnePod: 8}},
 		"the Service has session affinity": {func(_ *testing.T, n *networked) {
 			n.in.Service.Backends[0].Set.AffinitySeconds = 60
 		}, targetCounts{toOnePod: 8}},
@@ -86,7 +83,7 @@ func TestSwitchToBalancingLanesAndBackNeverEmptiesTheSlices(t *testing.T) {
 	n := newBalancing(t, 2, remotePods(8))
 	for _, balances := range []bool{false, true, false} {
 		hadTargets := len(n.reached("http")) > 0
-		n.change(func(t *catalog.Topology) { t.Pools["us-west"].Balances = balances })
+		n.in.Service.Backends[0].Set.AffinitySeconds = map[bool]uint32{false: 60}[balances]
 		for _, w := range Make(n.in).Writes {
 			n.apply(t, w)
 			if hadTargets && len(n.reached("http")) == 0 {

@@ -49,9 +49,6 @@ func (n *networked) setGateways(addresses ...string) {
 		t.Pools["us-west"].Gateways = append(t.Pools["us-west"].Gateways, catalog.Gateway{Name: a, Address: netip.MustParseAddr(a)})
 		t.Health[a] = catalog.GatewayHealth{State: catalog.GatewayReady, Reaches: map[string]bool{"us-east": true, "eu-central": true}}
 	}
-	for _, pool := range t.Pools {
-		pool.Balances = n.balancers > 0
-	}
 	n.in.Conditions.Topology = t.WithPaths()
 }
 

@@ -198,9 +198,6 @@ func (p *Pod) admission(ctx context.Context) (a Admission, missing string, err e
 	}
 	a.Token, a.secretName = strings.TrimSpace(string(secret.Data[TokenKey])), name
 	a.Replica = strings.TrimSpace(string(secret.Data[kubenames.ReplicaKey]))
-	if a.Replica == "" && name != syncedSecret && secret.Annotations[ExpiresAnnotation] != "" {
-		a.Replica = p.Self.Name // release 0.6 or earlier has created the Secret
-	}
 	if name != syncedSecret && secret.Annotations[ExpiresAnnotation] != "" {
 		a.secretUID = secret.UID
 	}

@@ -16,41 +16,24 @@ import (
 )
 
 // With load balancers, a pod has one Service for TCP and one for gossip over UDP, because some providers reject both protocols in
-// one Service. The two may share an address. The manifests of release 0.1 have one Service for both.
+// one Service. The two may share an address.
 
 // GossipService is the name of the Service that leads to the gossip port of a pod.
 func GossipService(pod string) string { return pod + "-gossip" }
 
-// Passes reports whether a Service has a port of the protocol.
-func Passes(s *corev1.Service, protocol corev1.Protocol) bool {
-	return slices.ContainsFunc(s.Spec.Ports, func(port corev1.ServicePort) bool { return port.Protocol == protocol })
-}
-
-// service finds the Service of the pod that has a port of the protocol.
-func (p *Pod) service(ctx context.Context, protocol corev1.Protocol) (*corev1.Service, error) {
-	get := func(name string) (*corev1.Service, error) {
-		return p.Core.CoreV1().Services(p.Self.Namespace).Get(ctx, name, metav1.GetOptions{})
+// serviceName is the name of the pod's Service for a protocol.
+func (p *Pod) serviceName(protocol corev1.Protocol) string {
+	if protocol == corev1.ProtocolUDP {
+		return GossipService(p.Self.Name)
 	}
-	if protocol != corev1.ProtocolUDP {
-		return get(p.Self.Name)
-	}
-	gossip, err := get(GossipService(p.Self.Name))
-	if apierrors.IsNotFound(err) {
-		if both, err := get(p.Self.Name); err == nil && Passes(both, protocol) {
-			return both, nil
-		}
-	}
-	return gossip, err
+	return p.Self.Name
 }
 
 // balancer waits until the pod's Service for a protocol has an external address.
 func (p *Pod) balancer(ctx context.Context, protocol corev1.Protocol, waiting func(string)) (string, error) {
-	name := p.Self.Name
-	if protocol == corev1.ProtocolUDP {
-		name = GossipService(name)
-	}
+	name := p.serviceName(protocol)
 	for {
-		service, err := p.service(ctx, protocol)
+		service, err := p.Core.CoreV1().Services(p.Self.Namespace).Get(ctx, name, metav1.GetOptions{})
 		switch {
 		case err == nil:
 			host, missing := p.balancerHost(ctx, service, protocol, "")
@@ -88,7 +71,7 @@ func (p *Pod) balancerHost(ctx context.Context, service *corev1.Service, protoco
 // are "" if unknown. It returns the new hosts, or "" for one that is unchanged or unreadable.
 func (p *Pod) Moved(ctx context.Context, tcp, udp string) (newTCP, newUDP string) {
 	newHost := func(protocol corev1.Protocol, current string) string {
-		service, err := p.service(ctx, protocol)
+		service, err := p.Core.CoreV1().Services(p.Self.Namespace).Get(ctx, p.serviceName(protocol), metav1.GetOptions{})
 		if err != nil {
 			return ""
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/netip"
 	"reflect"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -278,11 +277,6 @@ func TestGossipMayHaveALoadBalancerOfItsOwn(t *testing.T) {
 				balancerService("federator-1-gossip", udp, "192.0.2.5")},
 			peer:   "192.0.2.5",
 			gossip: "192.0.2.5",
-		},
-		"one Service for both protocols, as in release 0.1": {
-			services: []runtime.Object{balancerService("federator-1", slices.Concat(tcp, udp), "192.0.2.5")},
-			peer:     "192.0.2.5",
-			gossip:   "192.0.2.5",
 		},
 	} {
 		p := podOf("federator-1", test.services...)

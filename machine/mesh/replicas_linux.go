@@ -48,7 +48,7 @@ func dialReplica(ctx context.Context, known enroll.Replicas, peer string) (net.C
 	}
 	host, port, err := net.SplitHostPort(hello.GetXdsAddress())
 	if err != nil {
-		return nil, fmt.Errorf("%s serves no sidecars of machines; upgrade it, or enable its xDS port with --xds-port", peer)
+		return nil, fmt.Errorf("%s serves no sidecars of machines; enable its xDS port with --xds-port", peer)
 	}
 	peerHost, _, _ := net.SplitHostPort(peer) // it has just been dialed
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(cmp.Or(host, peerHost), port))

@@ -40,7 +40,7 @@ func needsOf(s *catalog.Service, t *catalog.Topology) (needs []need) {
 
 // balancingGateways returns the number of local gateways that offer balancing lanes to a region.
 func balancingGateways(t *catalog.Topology, region string) int {
-	if !t.Paths[region].Balances {
+	if len(t.Paths[region].Gateways) == 0 { // one of the two ends has no gateway
 		return 0
 	}
 	return len(t.PoolOf(t.Region).Gateways)

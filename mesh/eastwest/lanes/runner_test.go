@@ -94,7 +94,7 @@ func (w *world) lead() (stop func()) {
 }
 
 func (w *world) addGateway() {
-	spec, _ := json.Marshal(catalog.Gateway{Address: netip.MustParseAddr("10.0.0.1"), Balances: true})
+	spec, _ := json.Marshal(catalog.Gateway{Address: netip.MustParseAddr("10.0.0.1")})
 	must.OK(w.t, w.Write(w.t.Context(), &state.PutObject{ObjectKey: catalog.GatewayKey("west", "g"), Spec: spec}))
 }
 
@@ -143,20 +143,20 @@ func TestClientsGetLanesOnceTheRegionHasAGateway(t *testing.T) {
 	})
 }
 
-func TestBalancingLanesOpenOnlyWhenTheRemoteGatewaySupportsThem(t *testing.T) {
+func TestBalancingLanesOpenOnlyWhenTheRemoteRegionHasAGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.addGateway()
 		defer w.lead()()
 		for _, step := range []struct {
-			name           string
-			isReconfigured bool
-			ports          int
+			name    string
+			gateway *catalog.Gateway
+			ports   int
 		}{
-			{"its stored record lacks the support", false, 0},
-			{"it has connected again", true, 6},
+			{"without a gateway", nil, 0},
+			{"with a gateway", &catalog.Gateway{Address: netip.MustParseAddr("10.0.0.2"), Advertise: []string{"east:7445"}}, 6},
 		} {
-			w.eastGateway = &catalog.Gateway{Address: netip.MustParseAddr("10.0.0.2"), Advertise: []string{"east:7445"}, Balances: step.isReconfigured}
+			w.eastGateway = step.gateway
 			w.export(setWithSlots(0, 1, 2, 3, 4, 5))
 			if got := w.catalog.Service(target(0, 0).Service).Backends[0].Lanes.BalancingPorts(80); len(got) != step.ports {
 				t.Errorf("%s: got the ports %v, want %d", step.name, got, step.ports)
