@@ -60,7 +60,8 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 		f := newFixture(t)
 		s := f.server()
 		watch := f.cat.Watch()
-		var ramps locality.Ramps
+		var ramps locality.SparseRamps
+		previous := map[catalog.ServiceName]locality.Input{}
 		for step := range uint64(80) {
 			now := epoch.Add(time.Duration(step) * time.Second) // every ramp has a step due
 
@@ -74,10 +75,10 @@ func TestLazyAnswersEqualThoseOfAFullRebuild(t *testing.T) {
 			reference := f.server()
 			for _, name := range []catalog.ServiceName{checkoutService, europeOnlyService, dbService} {
 				service := f.cat.Service(name)
-				factors, _ := ramps.Step(now, locality.Input{Service: service, Conditions: f.cat.Conditions()})
-				if service == nil {
-					ramps.Drop(name)
-				} else {
+				input := locality.Input{Service: service, Conditions: f.cat.Conditions()}
+				factors, _ := ramps.Step(now, previous[name], input)
+				previous[name] = input
+				if service != nil {
 					reference.index.set(name, newPrepared(service, nil, factors, reference.ttl, &reference.tallyIndex))
 				}
 				if got := s.Ramp(name); !maps.Equal(got, factors) {

@@ -91,6 +91,6 @@
 //
 // Shares are parts per million ([Unit]). They add up to exactly one Unit, or to zero if no endpoint
 // can serve. [Apportion] picks a few addresses that
-// represent the shares, for shared resolvers. [Ramp] returns traffic gradually to recovered
+// represent the shares, for shared resolvers. [SparseRamps] returns traffic gradually to recovered
 // localities. [Explain] describes a resolution in words.
 package locality

@@ -25,7 +25,7 @@ type Input struct {
 	Client catalog.Locality
 	// Pin, when set, is the only region that may serve.
 	Pin string
-	// Ramp limits the traffic to localities that have just recovered; see [Ramp].
+	// Ramp limits the traffic to localities that have just recovered; see [SparseRamps].
 	Ramp Factors
 	// Port is the TCP port of the service that the client connects to. It selects the split, and
 	// fills in [Endpoint.Port]. It is 0 for clients that get only addresses; they follow a split

@@ -8,10 +8,19 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-// SparseRamps returns traffic gradually to localities whose availability (their healthy fraction) has risen.
-// It computes the same factors as [Ramps], but keeps state only for the localities that
-// are ramping up. The state of any other locality follows from the service's previous input, which
-// the caller passes in. The zero value is ready to use. It is not safe for concurrent use.
+// SparseRamps returns traffic gradually to localities whose availability (their healthy fraction) has risen, so that one recovered
+// endpoint does not attract all traffic at once.
+//
+// A decrease in a locality's availability takes effect at once. An increase is admitted linearly,
+// starting at a tenth. Each further increase starts a new ramp from the current level, which damps
+// a flapping locality.
+//
+// A new service is admitted in full, so that nothing ramps when a replica starts. A locality that
+// appears later ramps up from zero, unless its region was serving already. The endpoints have then
+// only moved or grown into another zone, and a ramp would send traffic out of a region that has lost nothing.
+//
+// It keeps state only for the localities that are ramping up. The state of any other locality follows from the service's previous
+// input, which the caller passes in. The zero value is ready to use. It has no clock, and is not safe for concurrent use.
 type SparseRamps struct {
 	services map[catalog.ServiceName][]rampingSet
 }
@@ -23,7 +32,8 @@ type rampingSet struct {
 }
 
 // Step advances the ramps of a service, given the input of its last step and its current input. before.Service is nil for a
-// new service, and after.Service for a deleted one. The results are those of [Ramps.Step].
+// new service, and after.Service for a deleted one. It returns the factors for [Input] and the time of the next step.
+// Both are zero if no locality is ramping.
 func (r *SparseRamps) Step(now time.Time, before, after Input) (Factors, time.Time) {
 	if before.Service == nil {
 		return nil, time.Time{} // a new service is admitted in full
@@ -80,7 +90,7 @@ func (s *rampingSet) step(now time.Time, duration time.Duration, before, after I
 	previous, current := changedAvailability(before, after)
 	for at := range current {
 		if _, existed := previous[at]; !existed && s.servedInFull(at.Region, previous) {
-			delete(current, at) // a new zone of a serving region does not ramp; see [Ramp]
+			delete(current, at) // a new zone of a serving region does not ramp; see [SparseRamps]
 		}
 	}
 	for i := range s.entries {

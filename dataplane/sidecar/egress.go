@@ -10,8 +10,6 @@ import (
 type Egress struct {
 	// Enforced is nil unless a policy denies by default. DryRun is nil unless a dry run would deny more.
 	Enforced, DryRun *EgressRules
-	// WithoutDefaults is the effect of the namespace's own policies. It is nil if no default of the federation applies.
-	WithoutDefaults *Egress
 }
 
 // EgressRules deny every call to the outside that none of their exceptions matches.

@@ -213,12 +213,12 @@ func TestTheIncrementalResultEqualsAFreshOne(t *testing.T) {
 			before, content := after, after.printed()
 			name, set := g.change(imports)
 			inputs[name] = set
+			isWoken(statuses)
 			set(store)
 			after = resultsOf(store)
-			changed := statuses.Take()
 			checkChanges(t, before.Gateways, after.Gateways, gateways.Take().Gateways)
-			checkChanges(t, before.Statuses, after.Statuses, changed.Objects)
-			if !slices.Equal(content, before.printed()) || !slices.Equal(before.Secrets, after.Secrets) && !changed.Secrets {
+			checkChanges(t, before.Statuses, after.Statuses, statuses.Take())
+			if !slices.Equal(content, before.printed()) || !slices.Equal(before.Secrets, after.Secrets) && !isWoken(statuses) {
 				t.Fatalf("%s has modified an earlier result, or has changed the Secrets unnoticed", name)
 			}
 			if step%6 != 5 {
@@ -310,5 +310,15 @@ func BenchmarkNewRoute(b *testing.B) {
 				}
 			})
 		}
+	}
+}
+
+// isWoken consumes the watcher's signal, and reports whether there was one.
+func isWoken(w *StatusWatcher) bool {
+	select {
+	case <-w.Changed():
+		return true
+	default:
+		return false
 	}
 }

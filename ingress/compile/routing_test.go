@@ -174,7 +174,7 @@ func TestARenewalChangesOnlyTheKeyPair(t *testing.T) {
 	w.Cluster().SetSecret(nameOf("cert"), renewedSecret())
 	<-watch.Changed()
 	changes := watch.Take()
-	if len(changes.Gateways) > 0 || !slices.Equal(changes.KeyPairs, []traffic.Name{nameOf("cert")}) || len(statuses.Take().Objects) > 0 {
+	if len(changes.Gateways) > 0 || !slices.Equal(changes.KeyPairs, []traffic.Name{nameOf("cert")}) || len(statuses.Take()) > 0 {
 		t.Errorf("expected only the key pair to change, found %v", changes)
 	}
 	if w.gateway() != before || w.KeyPair(nameOf("cert")) == pair {

@@ -107,7 +107,7 @@ func (s *Source) updateSecrets() {
 		wanted := s.isRead(Key{traffic.Secret, name})
 		if wanted != s.wantedSecrets.has(name) {
 			s.wantedSecrets.link(name, wanted)
-			s.notify(func(w *StatusWatcher) { w.secrets = true })
+			s.notify(func(*StatusWatcher) {}) // only wakes them
 		}
 	}
 }

@@ -87,11 +87,3 @@ type Status struct {
 	// Targets has the verdicts on the references of an EdgePolicy, and on those of other policies to Gateways and their routes.
 	Targets []traffic.Status
 }
-
-// StatusChanges names the results of a [Source] that may differ from before.
-type StatusChanges struct {
-	// Objects have another [Source.Status], which may be nil.
-	Objects []Key
-	// Secrets is true if [Source.Secrets] has changed.
-	Secrets bool
-}

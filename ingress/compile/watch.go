@@ -65,7 +65,6 @@ type StatusWatcher struct {
 	source  *Source
 	wake    chan struct{}
 	objects set[Key]
-	secrets bool
 }
 
 // Watch returns a new watcher. Its first changes, once the store is ready, name every object that has a status.
@@ -84,7 +83,6 @@ func (w *StatusWatcher) start() {
 	for key := range w.source.statuses {
 		w.addObject(key)
 	}
-	w.secrets = true
 	wait.Wake(w.wake)
 }
 
@@ -104,16 +102,14 @@ func (s *Source) notify(note func(*StatusWatcher)) {
 	}
 }
 
-// Changed is readable when Take has something to return.
+// Changed is readable when Take has something to return, or [Source.Secrets] has changed.
 func (w *StatusWatcher) Changed() <-chan struct{} { return w.wake }
 
-// Take returns what has changed since its last call.
-func (w *StatusWatcher) Take() StatusChanges {
+// Take returns the objects whose [Source.Status] may have changed since its last call.
+func (w *StatusWatcher) Take() []Key {
 	w.source.store.mu.Lock()
 	defer w.source.store.mu.Unlock()
-	changes := StatusChanges{Objects: slices.Collect(maps.Keys(w.objects.take())), Secrets: w.secrets}
-	w.secrets = false
-	return changes
+	return slices.Collect(maps.Keys(w.objects.take()))
 }
 
 // Close ends the watch.

@@ -65,9 +65,9 @@ func (d Defaults) Apply(own sidecar.Egress, region, namespace string) sidecar.Eg
 	}
 	switch {
 	case len(enforced) > 0:
-		return sidecar.Egress{Enforced: enforced.combine(own.Enforced), WithoutDefaults: &own}
+		return sidecar.Egress{Enforced: enforced.combine(own.Enforced)}
 	case len(dryRuns) > 0 && own.Enforced == nil:
-		return sidecar.Egress{DryRun: dryRuns.combine(own.DryRun), WithoutDefaults: &own}
+		return sidecar.Egress{DryRun: dryRuns.combine(own.DryRun)}
 	}
 	return own
 }

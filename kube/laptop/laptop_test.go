@@ -219,7 +219,7 @@ func TestOpenRequiresExistingContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, err := Open(Access{Kubeconfig: path, Context: "us-west"})
-	if err != nil || c.Namespace != DefaultNamespace || c.Server != "https://127.0.0.1:1" {
+	if err != nil || c.Namespace != DefaultNamespace || c.Config.Host != "https://127.0.0.1:1" {
 		t.Errorf("expected the default namespace and the context's server, found %+v, %v", c, err)
 	}
 	for want, access := range map[string]Access{

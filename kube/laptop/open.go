@@ -53,12 +53,10 @@ type Access struct {
 // Cluster holds the clients with which the command line reaches the cluster of one kubeconfig context.
 type Cluster struct {
 	Context, Namespace string
-	// Server is the URL of its API server.
-	Server  string
-	Core    kubernetes.Interface
-	MCS     mcs.Interface
-	Dynamic dynamic.Interface
-	Config  *rest.Config
+	Core               kubernetes.Interface
+	MCS                mcs.Interface
+	Dynamic            dynamic.Interface
+	Config             *rest.Config
 	// Exec runs a program in a pod's federator container, and waits for it to exit. Tests without nodes replace it.
 	Exec func(ctx context.Context, pod string, argv []string, stdio Stdio) error
 }
@@ -103,7 +101,7 @@ func Open(a Access) (*Cluster, error) {
 
 // New is like Open, for an existing client configuration.
 func New(config *rest.Config, a Access) (*Cluster, error) {
-	c := &Cluster{Context: a.Context, Namespace: cmp.Or(a.Namespace, DefaultNamespace), Server: config.Host, Config: config}
+	c := &Cluster{Context: a.Context, Namespace: cmp.Or(a.Namespace, DefaultNamespace), Config: config}
 	var errs [3]error
 	c.Core, errs[0] = kubernetes.NewForConfig(config)
 	c.MCS, errs[1] = mcs.NewForConfig(config)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -30,7 +29,7 @@ func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req 
 	}
 	defer done()
 	j.reportProgress("verified the server; comparing clocks")
-	skew, hello, err := j.greet(ctx, client, verifier)
+	hello, err := j.greet(ctx, client, verifier)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +45,6 @@ func (j *Joiner) joinAt(ctx context.Context, address string, t token.Token, req 
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
-	result.Skew = skew
 	result.Address = address
 	return result, nil
 }
@@ -109,34 +107,28 @@ func dialError(err error) error {
 	return fmt.Errorf("%w (a server answers at this address, but does not enrol replicas now; check that this is a replica's peer port: %w)", ErrUnreachable, err)
 }
 
-// hello measures the offset of the server's clock, accurate to half the round trip. It fails
-// if the clocks differ too much or the server's certificate is not valid.
-func (j *Joiner) hello(ctx context.Context, client pb.EnrollmentClient, verifier *serverVerifier) (time.Duration, error) {
-	skew, _, err := j.greet(ctx, client, verifier)
-	return skew, err
-}
-
-// greet is like hello, but also returns the server's response.
-func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, verifier *serverVerifier) (time.Duration, *pb.HelloResponse, error) {
+// greet returns the server's response to Hello. It measures the offset of the server's clock, accurate to half the round trip, and
+// fails if the clocks differ too much or the server's certificate is not valid.
+func (j *Joiner) greet(ctx context.Context, client pb.EnrollmentClient, verifier *serverVerifier) (*pb.HelloResponse, error) {
 	nonce := make([]byte, 16)
 	if _, err := rand.Read(nonce); err != nil {
-		return 0, nil, fmt.Errorf("make a nonce: %w", err)
+		return nil, fmt.Errorf("make a nonce: %w", err)
 	}
 	before := j.Now()
 	resp, err := client.Hello(ctx, &pb.HelloRequest{Nonce: nonce, Follows: true}) // Follows requests the lineage of roots
 	if err != nil {
-		return 0, nil, FromStatus(err)
+		return nil, FromStatus(err)
 	}
 	after := j.Now()
 	if !bytes.Equal(resp.GetNonce(), nonce) || resp.GetTime().CheckValid() != nil {
-		return 0, nil, fmt.Errorf("%w: hello", ErrAnswer)
+		return nil, fmt.Errorf("%w: hello", ErrAnswer)
 	}
 	if resp.GetRegion() != verifier.region || resp.GetTrustDomain() != verifier.pins.TrustDomain {
-		return 0, nil, fmt.Errorf("%w: expected region %s of %s, found %.64q of %.64q", ErrAnswer,
+		return nil, fmt.Errorf("%w: expected region %s of %s, found %.64q of %.64q", ErrAnswer,
 			verifier.region, verifier.pins.TrustDomain, resp.GetRegion(), resp.GetTrustDomain())
 	}
 	verifier.lineage = resp.GetLineage()
 	midpoint := before.Add(after.Sub(before) / 2)
 	skew := resp.GetTime().AsTime().Sub(midpoint)
-	return skew, resp, verifier.checkClock(after, skew)
+	return resp, verifier.checkClock(after, skew)
 }

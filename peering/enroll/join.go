@@ -65,14 +65,10 @@ type Result struct {
 	SealedKeyring []byte
 	// SealedSpares are the keys of the spare roots, sealed to the recovery key, if Founding is set. They are not verified yet.
 	SealedSpares [][]byte
-	// Protocol is the state-machine version that the region runs at.
-	Protocol int
 	// Network is the region's network. It is empty for the default network.
 	Network string
 	// Neighbors are some clusters of other regions in that network, if Founding is set.
 	Neighbors []Neighbor
-	// Skew is how far the issuer's clock is ahead of ours.
-	Skew time.Duration
 	// Address is that of the replica that admitted the joiner.
 	Address  string
 	Warnings []string

@@ -5,7 +5,6 @@ import (
 	"crypto"
 	"fmt"
 	"net"
-	"time"
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
@@ -29,8 +28,6 @@ type Renewed struct {
 	// Chain is in DER, leaf first; TrustList is the list that vouches for it.
 	Chain     [][]byte
 	TrustList []byte
-	// Skew is how far the issuer's clock is ahead of ours.
-	Skew time.Duration
 }
 
 // Renew asks the replicas of the region, in turn, for a new certificate of an
@@ -57,8 +54,7 @@ func (j *Joiner) renewAt(ctx context.Context, address string, r RenewRequest, re
 		return nil, err
 	}
 	defer done()
-	skew, err := j.hello(ctx, client, verifier)
-	if err != nil {
+	if _, err := j.greet(ctx, client, verifier); err != nil {
 		return nil, err
 	}
 	resp, err := client.Renew(ctx, req)
@@ -72,5 +68,5 @@ func (j *Joiner) renewAt(ctx context.Context, address string, r RenewRequest, re
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
-	return &Renewed{Chain: resp.GetSvidChain(), TrustList: resp.GetTrustList(), Skew: skew}, nil
+	return &Renewed{Chain: resp.GetSvidChain(), TrustList: resp.GetTrustList()}, nil
 }

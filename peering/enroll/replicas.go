@@ -38,7 +38,7 @@ func (j *Joiner) ask(ctx context.Context, to Replicas, call verifiedCall) error 
 			return err
 		}
 		defer done()
-		if _, err := j.hello(ctx, client, verifier); err != nil {
+		if _, err := j.greet(ctx, client, verifier); err != nil {
 			return err
 		}
 		return call(ctx, client, verifier, address)

@@ -66,7 +66,6 @@ type Renewal struct {
 	CSR          []byte
 	// Request is the parsed CSR.
 	Request *identity.Request
-	Origin  string
 }
 
 // Backend is the server's interface to the region. Errors that wrap a sentinel of this package
@@ -257,7 +256,7 @@ func (s *Server) renew(ctx context.Context, req *pb.RenewRequest) (*pb.RenewResp
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	return s.backend.Renew(ctx, Renewal{Region: req.GetRegion(), Name: req.GetName(), CSR: req.GetCsr(), Request: csr, Origin: rpc.Origin(ctx)})
+	return s.backend.Renew(ctx, Renewal{Region: req.GetRegion(), Name: req.GetName(), CSR: req.GetCsr(), Request: csr})
 }
 
 // Report receives a region's progress with key rotations, for replicas that no longer accept each other's certificates.

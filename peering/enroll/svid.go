@@ -73,7 +73,7 @@ func (j *Joiner) fetchAt(ctx context.Context, address string, r SVIDRequest, req
 		return nil, err
 	}
 	defer done()
-	_, hello, err := j.greet(ctx, client, verifier)
+	hello, err := j.greet(ctx, client, verifier)
 	if err != nil {
 		return nil, err
 	}

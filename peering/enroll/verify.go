@@ -41,7 +41,7 @@ func (p *serverVerifier) verify(resp *pb.EnrollResponse, r Request) (*Result, er
 		Epoch: resp.GetEpoch(), Founding: resp.GetFounding(), Intermediate: resp.GetIntermediate(),
 		Chain: resp.GetSvidChain(), Roots: identity.DER(trust.Roots()), TrustList: resp.GetTrustList(), Lineage: trust.SignedLineage(),
 		Directory: directory(resp.GetDirectory()), SealedKeyring: resp.GetSealedKeyring(), SealedSpares: resp.GetSealedSpares(),
-		Protocol: int(min(resp.GetProtocol(), maxProtocol)), Warnings: warnings(resp.GetWarnings()),
+		Warnings: warnings(resp.GetWarnings()),
 	}, nil
 }
 

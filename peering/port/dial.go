@@ -23,8 +23,6 @@ type Dialer struct {
 	Guard *identity.Guard
 	// Gate can block peers. Optional.
 	Gate *Gate
-	// Timeout bounds connecting and the handshake together; 0 means 5 s.
-	Timeout time.Duration
 }
 
 // ErrUnreachable is wrapped by errors of connecting, before any handshake.
@@ -43,7 +41,7 @@ func (e *DialError) Unwrap() error { return e.Err }
 // authorise. With TLS 1.3, a peer's rejection of our certificate appears only at the first
 // read.
 func (d *Dialer) Dial(ctx context.Context, protocol, address string, authorise identity.Authoriser) (*Conn, error) {
-	t, err := DialTLS(ctx, address, d.TLS.Client(protocol, authorise), d.Timeout)
+	t, err := DialTLS(ctx, address, d.TLS.Client(protocol, authorise), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -58,6 +56,7 @@ func (d *Dialer) Dial(ctx context.Context, protocol, address string, authorise i
 // DialTLS connects with the caller's TLS configuration, for example for a joiner that has no
 // certificate. The configuration must verify the server and name one protocol, as those of
 // package identity do. Errors have type [*DialError].
+// timeout bounds connecting and the handshake together; 0 means 5 s.
 func DialTLS(ctx context.Context, address string, config *tls.Config, timeout time.Duration) (*tls.Conn, error) {
 	timeout = cmp.Or(timeout, 5*time.Second)
 	ctx, cancel := context.WithTimeout(ctx, timeout)

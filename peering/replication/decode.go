@@ -170,16 +170,6 @@ func ObjectFromPB(p *pb.Object) (*catalog.Object, error) {
 	return o, f.err
 }
 
-func (f *fields) labels(field string, list []string, limit int) []string {
-	if !f.count(field, len(list), limit) || len(list) == 0 {
-		return nil
-	}
-	for _, s := range list {
-		f.label(field, s)
-	}
-	return list
-}
-
 // RegionFromPB validates and converts a received entry of the region registry.
 func RegionFromPB(p *pb.Region) (*catalog.Region, error) {
 	var f fields

@@ -146,7 +146,7 @@ func (s *Syncer) followStatuses(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-watcher.Changed():
-			s.queueStatuses(watcher.Take().Objects...)
+			s.queueStatuses(watcher.Take()...)
 		case <-wait.NextPoll(ctx, time.Second):
 		}
 	}

@@ -215,5 +215,4 @@ func (c *ingressRole) markConfigured() {
 	}
 	c.Configured = true
 	c.watchAgain(translate.CDS)
-	c.server.ingressEvents.wake()
 }

@@ -79,6 +79,3 @@ func (c *ingressRole) faults() (faults []ingress.Fault) {
 	}
 	return faults
 }
-
-// IngressesChanged is readable when the result of [Server.Ingresses] may have changed. It has one reader.
-func (s *Server) IngressesChanged() <-chan struct{} { return s.ingressEvents.ready }

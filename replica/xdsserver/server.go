@@ -114,7 +114,6 @@ type Server struct {
 	loads         *lrs.Server
 	signals       *envoystats.Reader
 	gatewayEvents *inbox
-	ingressEvents *inbox
 	facts         atomic.Pointer[RegionFacts]
 
 	mu      sync.Mutex
@@ -131,7 +130,7 @@ func New(c Config) *Server {
 	s := &Server{
 		Config: c, view: v, cache: newCache(v), quota: quota{by: map[string]int{}}, metrics: newMetrics(c.Metrics),
 		arrivals: throttle.New(streamRate, streamBurst, 4096, time.Now), warnings: rate.NewLimiter(rate.Every(time.Second), 20),
-		clients: map[*client]bool{}, gatewayEvents: newInbox(), ingressEvents: newInbox(), dialed: map[string][]string{},
+		clients: map[*client]bool{}, gatewayEvents: newInbox(), dialed: map[string][]string{},
 	}
 	if c.Local != nil {
 		v.Local = ir.NewLocalView(c.Local, c.TrustDomain)
@@ -293,9 +292,6 @@ func (s *Server) removeClient(c *client) {
 	}
 	if c.Identity == s.GatewayIdentity() {
 		s.gatewayEvents.wake()
-	}
-	if c.ingress.Load() != nil {
-		s.ingressEvents.wake()
 	}
 }
 

@@ -124,7 +124,7 @@ func TestEnvoyIsReadyAndListedOnlyWithItsWholeConfiguration(t *testing.T) {
 
 	must.OK(t, taken.server.Close())
 	e.AwaitReady()
-	<-r.IngressesChanged()
+	await.True(t, patience, "the replica to list it", func() bool { return len(r.Ingresses()) > 0 })
 	if listed := r.Ingresses(); len(listed) != 1 || listed[0].Gateway.String() != "shop/edge" || listed[0].Node.Address != e.Node.Address {
 		t.Errorf("the replica lists %v", listed)
 	}
