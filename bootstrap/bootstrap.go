@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/svid"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
@@ -39,9 +40,7 @@ type Document = map[string]any
 // Addresses are those of the servers, each once.
 func (b *Config) Addresses() (out []string) {
 	for _, s := range b.Servers {
-		if !slices.Contains(out, s.GetAddress()) {
-			out = append(out, s.GetAddress())
-		}
+		out = lists.AppendNew(out, s.GetAddress())
 	}
 	return out
 }

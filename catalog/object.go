@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/identity"
 )
 
@@ -241,31 +242,4 @@ type Operator struct {
 }
 
 // Duration is a time.Duration that reads and writes as "10m30s".
-type Duration time.Duration
-
-// MarshalJSON writes the duration as a string.
-func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(time.Duration(d).String()) }
-
-// ParseScalar reads a duration from a user's file.
-func (d *Duration) ParseScalar(text string) bool {
-	parsed, err := time.ParseDuration(text)
-	*d = Duration(parsed)
-	return err == nil
-}
-
-// Expected describes the valid values to the author of a file.
-func (*Duration) Expected() string { return "a duration such as 10s or 1m30s" }
-
-// UnmarshalJSON reads a duration such as "10m30s".
-func (d *Duration) UnmarshalJSON(b []byte) error {
-	var s string
-	if err := json.Unmarshal(b, &s); err != nil {
-		return err
-	}
-	v, err := time.ParseDuration(s)
-	if err != nil {
-		return err
-	}
-	*d = Duration(v)
-	return nil
-}
+type Duration = traffic.Duration

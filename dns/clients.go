@@ -8,6 +8,7 @@ import (
 	"github.com/gaissmai/bart"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // localityID numbers a client locality for as long as the server lives.
@@ -27,7 +28,7 @@ func (l *localities) clusterID(name string) clusterID {
 	if name == "" {
 		return 0
 	}
-	l.clusters = appendNew(l.clusters, name)
+	l.clusters = lists.AppendNew(l.clusters, name)
 	return clusterID(slices.Index(l.clusters, name) + 1)
 }
 

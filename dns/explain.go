@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -29,7 +30,7 @@ func Answers(res locality.Resolution, headless, knownClient bool) []string {
 		}
 		for _, text := range servedAddresses(moved, headless, knownClient) {
 			if a, err := netip.ParseAddr(text); err == nil && familyOf(a.Unmap()) == qtype {
-				out = appendNew(out, text)
+				out = lists.AppendNew(out, text)
 			}
 		}
 	}
@@ -68,7 +69,7 @@ func servedAddresses(res locality.Resolution, headless, knownClient bool) []stri
 	})
 	var out []string
 	for _, a := range all {
-		out = appendNew(out, a.address)
+		out = lists.AppendNew(out, a.address)
 	}
 	if !knownClient && !headless {
 		return sharedResolverAnswer(res, out)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -59,7 +60,7 @@ func (b *listingBuilder) build(resolve func(port uint16) locality.Resolution) *l
 	l := &listing{key: b.key}
 	for _, r := range b.records {
 		for _, n := range r.counters {
-			l.counters = appendNew(l.counters, n)
+			l.counters = lists.AppendNew(l.counters, n)
 		}
 	}
 	l.counters = b.tallyIndex.combine(l.counters)
@@ -188,8 +189,8 @@ func (b *listingBuilder) addLocality(priority uint16, l *locality.Locality, weig
 				r.share += share
 				b.groups[r.group].share += share
 			}
-			r.counters = appendNew(r.counters, counters)
-			r.addresses = appendNew(r.addresses, c.address())
+			r.counters = lists.AppendNew(r.counters, counters)
+			r.addresses = lists.AppendNew(r.addresses, c.address())
 		}
 	}
 	return true
@@ -251,7 +252,7 @@ func (b *listingBuilder) recordIDs(c candidate) (ids []recordID) {
 		return []recordID{{name: name, number: c.Port}}
 	}
 	for _, p := range b.exposed[c.Cluster] {
-		ids = appendNew(ids, recordID{name: name, number: c.PortNumber(p)})
+		ids = lists.AppendNew(ids, recordID{name: name, number: c.PortNumber(p)})
 	}
 	return ids
 }
@@ -267,11 +268,3 @@ func (b *listingBuilder) target(c candidate) []byte {
 }
 
 func (c candidate) address() netip.Addr { return c.Address.Unmap().WithZone("") }
-
-// appendNew appends v unless the list contains it.
-func appendNew[T comparable](list []T, v T) []T {
-	if slices.Contains(list, v) {
-		return list
-	}
-	return append(list, v)
-}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kubenames"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality/follow/completeness"
 )
 
@@ -96,7 +97,7 @@ func (s *Server) newVIP(service *catalog.Service, ips []netip.Addr) *vip {
 			ofPort.appendSRV(record(port.Number), priorityWeight, s.ttl, map[srvAddress]bool{})
 			v.srv = append(v.srv, ofPort)
 		}
-		numbers = appendNew(numbers, port.Number)
+		numbers = lists.AppendNew(numbers, port.Number)
 	}
 	all, seen := &listing{}, map[srvAddress]bool{}
 	for _, number := range numbers {

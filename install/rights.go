@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 )
@@ -46,9 +47,7 @@ func Needs(namespace string, purposes ...Purpose) []Right {
 	var out []Right
 	for _, p := range purposes {
 		for _, r := range needs(p, namespace) {
-			if !slices.Contains(out, r) {
-				out = append(out, r)
-			}
+			out = lists.AppendNew(out, r)
 		}
 	}
 	return out

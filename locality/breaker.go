@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Breakers returns the circuit breakers that move the traffic of the client's region away from localities where calls fail.
@@ -68,7 +69,7 @@ func resolveUnderBreakers(in Input, options setOptions) Resolution {
 	// whose breakers move at least as much as its upper end.
 	bandEnds := []uint64{Unit}
 	for i := range breakers {
-		bandEnds = appendNew(bandEnds, movedShare(&breakers[i], in.Reporting))
+		bandEnds = lists.AppendNew(bandEnds, movedShare(&breakers[i], in.Reporting))
 	}
 	slices.Sort(bandEnds)
 	m := newMixer(in)

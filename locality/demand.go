@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // demandPart selects which of a service's demand (its clients' requests per second) counts against the capacity of the
@@ -226,7 +227,7 @@ func loadsOfEachClient(in Input, capacity *catalog.Capacity) []Load {
 	demand := DemandOf(in.Service, in.Conditions)
 	clients := []catalog.Locality{{Region: in.Conditions.Region}} // lists the capacities even if there is no demand
 	for _, d := range demand {
-		clients = appendNew(clients, d.Client)
+		clients = lists.AppendNew(clients, d.Client)
 	}
 	in.Divisions = new(Divisions)
 	var loads []Load

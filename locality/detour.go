@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/publiczone"
+	"github.com/federator/federator/internal/lists"
 )
 
 // takeDetour excludes the regions that have fallen silent while they were in use, before there is a verdict on them.
@@ -39,10 +40,10 @@ func (r *Resolution) RemoteRegions() (regions []string) {
 		for j := range r.Priorities[i].Localities {
 			l := &r.Priorities[i].Localities[j]
 			if l.Healthy+l.Degraded > 0 {
-				available = appendNew(available, l.Region)
+				available = lists.AppendNew(available, l.Region)
 			}
 			if l.Weight > 0 && l.Region != r.Client.Region && l.Region != r.in.Conditions.Region {
-				regions = appendNew(regions, l.Region)
+				regions = lists.AppendNew(regions, l.Region)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // This file applies the evacuations of whole regions, and the scoped ones, which are limited to a zone, a cluster or a service.
@@ -29,7 +30,7 @@ func resolveSet(in Input, options setOptions) Resolution {
 	// The sorted shares cut the traffic into bands: 0-20 %, 20-50 % and 50-100 % in the example. The first avoids every scope.
 	bandEnds := []uint64{Unit}
 	for _, e := range partial {
-		bandEnds = appendNew(bandEnds, uint64(e.Share))
+		bandEnds = lists.AppendNew(bandEnds, uint64(e.Share))
 	}
 	slices.Sort(bandEnds)
 	options.whole = &fullyEvacuated // the other bands reuse its decisions on the safety rules

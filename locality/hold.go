@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // excludeHeld excludes the held localities: they have failed, and the policy delays the return of their traffic (the failback).
@@ -78,7 +79,7 @@ func (p *plan) rankLastResort(levels int) int {
 		if zone.lastResort {
 			zone.level = levels
 		}
-		used = appendNew(used, zone.level)
+		used = lists.AppendNew(used, zone.level)
 	}
 	slices.Sort(used)
 	for i := range p.zones {
@@ -99,7 +100,7 @@ func (p *plan) heldLocalities() (held []catalog.Locality) {
 		// whose endpoints are ingress gateways, if this replica probes those itself during outages. Their health then decides.
 		wasProbed := h.Service == (catalog.ServiceName{}) && probesGateways(p.in.Service, h.Region)
 		if h.AppliesTo(p.client.Region) && !hasBreaker && !wasProbed {
-			held = appendNew(held, h.Locality)
+			held = lists.AppendNew(held, h.Locality)
 		}
 	}
 	slices.SortFunc(held, catalog.Locality.Compare)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // mixer merges several resolutions for one client into one, each scaled by its portion. Splits, partial evacuations and
@@ -66,19 +67,12 @@ func newMixer(in Input) *mixer {
 // addExclusions adds what a resolution omitted and ignored. version names its backend.
 func (m *mixer) addExclusions(res *Resolution, version string) {
 	for _, o := range res.Omitted {
-		m.res.Omitted = appendNew(m.res.Omitted, o)
+		m.res.Omitted = lists.AppendNew(m.res.Omitted, o)
 	}
 	for _, o := range res.Ignored {
 		o.Version = version
-		m.res.Ignored = appendNew(m.res.Ignored, o)
+		m.res.Ignored = lists.AppendNew(m.res.Ignored, o)
 	}
-}
-
-func appendNew[T comparable](list []T, v T) []T {
-	if slices.Contains(list, v) {
-		return list
-	}
-	return append(list, v)
 }
 
 // add adds the endpoints of a resolution, except those for which skip is true. skip may be nil.

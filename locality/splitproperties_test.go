@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // refShares returns the shares that the reference gives to the localities of one version.
@@ -144,7 +145,7 @@ func checkMerged(t *rapid.T, in Input, res Resolution) {
 			var keys []string
 			for _, e := range l.Endpoints {
 				keys = append(keys, e.Cluster+" "+e.Address.String())
-				keys = appendNew(keys, fmt.Sprint(l.Locality, e.Cluster, versionName(&e)))
+				keys = lists.AppendNew(keys, fmt.Sprint(l.Locality, e.Cluster, versionName(&e)))
 			}
 			for _, key := range keys {
 				if seen[key] {

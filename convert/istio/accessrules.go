@@ -88,7 +88,7 @@ func (c *conversion) approximate(con constraint, denies bool, convert func(const
 			break
 		}
 		for _, converted := range b.inner {
-			all = appendNew(all, converted)
+			all = lists.AppendNew(all, converted)
 		}
 		if b.advice != "" {
 			c.warn(con.node, "%.200q becomes %q, which refuses more: %s", value, b.inner, b.advice)

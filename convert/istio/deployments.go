@@ -9,6 +9,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 )
 
@@ -39,7 +40,7 @@ func (c *conversion) ingressesFor(from *source, selector labels) (all []*gateway
 			found[at] = c.addIngress(w.namespace, &gatewayPods{source: from, labels: w.labels, account: w.account, isKnown: true})
 			all = append(all, found[at])
 		}
-		found[at].pods = appendNew(found[at].pods, w)
+		found[at].pods = lists.AppendNew(found[at].pods, w)
 	}
 	if all == nil {
 		return []*gatewayPods{c.assumeIngress(from, selector)}

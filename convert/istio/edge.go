@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 )
 
 // edge converts the policies of one gateway, or of one of its rules. An EdgePolicy has no alternatives.
@@ -95,7 +96,7 @@ func (e *edge) restrict() {
 	for _, r := range e.issuers {
 		e.jwt.Providers = append(e.jwt.Providers, r.jwt.Providers...)
 		for _, claim := range r.jwt.ForwardClaims {
-			e.jwt.ForwardClaims = appendNew(e.jwt.ForwardClaims, claim)
+			e.jwt.ForwardClaims = lists.AppendNew(e.jwt.ForwardClaims, claim)
 		}
 	}
 	var allowing []*authorization

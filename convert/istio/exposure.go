@@ -12,6 +12,7 @@ import (
 	gateway "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 )
 
 // A converted Gateway gets a public load balancer, and takes its peers for its clients. The Service of Istio's gateway may
@@ -74,7 +75,7 @@ func (s *service) portsLeadingTo(number uint16) (ports []uint16) {
 	}
 	for _, p := range s.ports {
 		if p.TargetPort == target {
-			ports = appendNew(ports, uint16(p.Port))
+			ports = lists.AppendNew(ports, uint16(p.Port))
 		}
 	}
 	return ports

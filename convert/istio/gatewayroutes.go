@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/gatewayapi"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // binding says that a VirtualService serves a host name through some of Istio's Gateways.
@@ -220,8 +221,8 @@ func (c *conversion) writeGatewayRoute(g *gatewayPods, r *gatewayRoute) {
 	var hosts []string
 	var listeners []*listener
 	for _, a := range r.attachments {
-		hosts = appendNew(hosts, a.host)
-		listeners = appendNew(listeners, a.listener)
+		hosts = lists.AppendNew(hosts, a.host)
+		listeners = lists.AppendNew(listeners, a.listener)
 	}
 	groups := [][]string{hosts}
 	isExact := len(hosts) <= maxHostnames && len(listeners) <= maxParents && (len(hosts) == 1 || !slices.Contains(hosts, "*"))
@@ -238,7 +239,7 @@ func (c *conversion) writeGatewayRoute(g *gatewayPods, r *gatewayRoute) {
 		var parents []traffic.GatewayParent
 		for _, a := range r.attachments {
 			if slices.Contains(group, a.host) {
-				parents = appendNew(parents, traffic.GatewayParent{Kind: traffic.Gateway, Name: g.name, Listener: a.listener.name})
+				parents = lists.AppendNew(parents, traffic.GatewayParent{Kind: traffic.Gateway, Name: g.name, Listener: a.listener.name})
 			}
 		}
 		if group[0] == "*" {
@@ -252,13 +253,6 @@ func (c *conversion) writeGatewayRoute(g *gatewayPods, r *gatewayRoute) {
 			}
 		}
 	}
-}
-
-func appendNew[T comparable](list []T, item T) []T {
-	if slices.Contains(list, item) {
-		return list
-	}
-	return append(list, item)
 }
 
 // writeStreamRoutes converts the rules of tls for a listener that passes TLS through, and otherwise those of tcp.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/internal/lists"
 )
 
 // requestAuthentication is a RequestAuthentication that has rules.
@@ -93,7 +94,7 @@ func (c *conversion) readJWTRule(jwt *edgepolicy.JWT, n *node) bool {
 	default:
 		jwt.Providers = append(jwt.Providers, provider)
 		for _, claim := range claims {
-			jwt.ForwardClaims = appendNew(jwt.ForwardClaims, claim)
+			jwt.ForwardClaims = lists.AppendNew(jwt.ForwardClaims, claim)
 		}
 		return true
 	}
@@ -145,8 +146,8 @@ func claimRules(con constraint, providers []edgepolicy.Provider) (rules []edgepo
 		if i < 0 {
 			return nil, false
 		}
-		issuers = appendNew(issuers, providers[i].Issuer)
-		subjects = appendNew(subjects, value[len(providers[i].Issuer)+1:])
+		issuers = lists.AppendNew(issuers, providers[i].Issuer)
+		subjects = lists.AppendNew(subjects, value[len(providers[i].Issuer)+1:])
 	}
 	rules = []edgepolicy.ClaimRule{{Name: "iss", Values: issuers}}
 	if slices.Equal(subjects, []string{anything}) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // This file decides which access rules get the [IdentityLabel], and so wait until the last caller has moved.
@@ -52,7 +53,7 @@ func (c *conversion) readPublications() {
 
 func (c *conversion) publish(p publication) {
 	if namespace := p.service.Namespace; c.spend(len(c.published[namespace])) {
-		c.published[namespace] = appendNew(c.published[namespace], p)
+		c.published[namespace] = lists.AppendNew(c.published[namespace], p)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/federator/federator/catalog/policy/defaults"
+	"github.com/federator/federator/internal/lists"
 )
 
 // peerAuthentication is a PeerAuthentication. An empty mode is inherited.
@@ -75,7 +76,7 @@ func (c *conversion) convertMTLS(policies []*peerAuthentication) *strictness {
 		if p.everywhere {
 			namespace = ""
 		} else {
-			namespaces = appendNew(namespaces, namespace)
+			namespaces = lists.AppendNew(namespaces, namespace)
 		}
 		switch {
 		case !p.isWide():

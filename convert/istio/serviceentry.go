@@ -43,7 +43,7 @@ func (c *conversion) convertServiceEntries() {
 		namespaces := readExportTo(s)
 		if namespaces == nil {
 			namespaces = slices.DeleteFunc(c.namespaces(), func(name string) bool { return name == c.mesh.rootNamespace })
-			namespaces = appendNew(namespaces, s.name.Namespace)
+			namespaces = lists.AppendNew(namespaces, s.name.Namespace)
 		}
 		for _, service := range c.externalServices(s, routes, hosts) {
 			for _, namespace := range namespaces {
@@ -94,7 +94,7 @@ func (c *conversion) externalServices(s *source, routes map[string]*virtualServi
 		}
 		converted[host] = true
 		if same := latest[from]; same != nil && len(same.Hosts) < maxTargets {
-			same.Hosts = appendNew(same.Hosts, host)
+			same.Hosts = lists.AppendNew(same.Hosts, host)
 		} else {
 			latest[from] = spec
 			all = append(all, spec)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/internal/lists"
 )
 
 // These stand for every caller or method, and for every path.
@@ -134,9 +135,9 @@ func commonCallers(a, b []string) []string {
 	for _, x := range a {
 		for _, y := range b {
 			if access.Includes(x, y) {
-				common = appendNew(common, y)
+				common = lists.AppendNew(common, y)
 			} else if access.Includes(y, x) {
-				common = appendNew(common, x)
+				common = lists.AppendNew(common, x)
 			}
 		}
 	}

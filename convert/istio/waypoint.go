@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // A waypoint enforces policies for the Services that use it. Here their own sidecars do.
@@ -30,7 +31,7 @@ func (c *conversion) waypointsOf(s *service) (names []traffic.Name, isKnown bool
 	for _, l := range holders {
 		for _, key := range []string{waypointMark, waypointMark + "-canary"} {
 			if name := l[key]; name != "" && name != "none" {
-				names = appendNew(names, traffic.Name{Namespace: cmp.Or(l[key+"-namespace"], s.name.Namespace), Name: name})
+				names = lists.AppendNew(names, traffic.Name{Namespace: cmp.Or(l[key+"-namespace"], s.name.Namespace), Name: name})
 			}
 		}
 	}

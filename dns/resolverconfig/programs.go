@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // The timeouts are a compromise. No lookup may take a second while all replicas are down, but a replica holds an answer back for up
@@ -137,10 +139,4 @@ backend %[1]s
 	return b.String()
 }
 
-func join[T fmt.Stringer](values []T) string {
-	texts := make([]string, len(values))
-	for i, v := range values {
-		texts[i] = v.String()
-	}
-	return strings.Join(texts, " ")
-}
+func join[T fmt.Stringer](values []T) string { return strings.Join(lists.Strings(values), " ") }

@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/demand"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -73,9 +74,7 @@ func overdueNotes(services []*catalog.Service) []string {
 // failoverDoubts returns why the clients of a service might not leave the lost places.
 func failoverDoubts(s *catalog.Service, c *catalog.Conditions, lost Outage, f footprint) (reasons []string) {
 	add := func(reason string) {
-		if !slices.Contains(reasons, reason) {
-			reasons = append(reasons, reason)
-		}
+		reasons = lists.AppendNew(reasons, reason)
 	}
 	backends := locality.AllBackends(s)
 	for i := range backends {

@@ -85,6 +85,17 @@ func (r *Region) Write(ctx context.Context, cmd state.Command) error {
 	return err
 }
 
+// Adopt copies a version of an object from the catalog into Raft, unless that has the same or a later one. The next write then
+// outranks that version, and may expect it.
+func (r *Region) Adopt(ctx context.Context, meta state.Meta, o *catalog.Object) (err error) {
+	var inRaft *catalog.Object
+	r.Read(func(s *state.State) { inRaft = s.Object(o.ObjectKey) })
+	if inRaft == nil || inRaft.Version.Compare(o.Version) < 0 {
+		_, err = r.Propose(ctx, meta, state.AdoptBeforeWrite(o))
+	}
+	return err
+}
+
 // About returns the region's name, trust domain and epoch from its Raft state.
 func (r *Region) About() (about state.About) {
 	r.Read(func(s *state.State) { about = s.About() })

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/peering/rpc"
 )
@@ -41,9 +42,7 @@ func (all Statuses) Add(o traffic.Origin, reason traffic.Reason, problems []stri
 		all[id] = &kindspb.Status{Accepted: reason == traffic.Accepted, Reason: string(reason), Problems: all[id].GetProblems()}
 	}
 	for _, problem := range problems {
-		if !slices.Contains(all[id].Problems, problem) {
-			all[id].Problems = append(all[id].Problems, problem)
-		}
+		all[id].Problems = lists.AppendNew(all[id].Problems, problem)
 	}
 }
 

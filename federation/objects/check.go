@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 )
 
@@ -86,10 +87,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		e.Problems = append(e.Problems, p)
 	}
 	if len(s.Disowned) > 0 {
-		var names []string
-		for _, key := range s.Disowned {
-			names = append(names, key.String())
-		}
+		names := lists.Strings(s.Disowned)
 		e.Problems = append(e.Problems, feature.Problem{
 			Severity: feature.Warning,
 			Code:     codeDisowned,

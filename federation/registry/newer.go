@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/membership"
 	"github.com/federator/federator/peering/port"
@@ -141,9 +142,7 @@ func (a *Registry) updateRecord(ctx context.Context, region string) error {
 	}
 	clusters := slices.Clone(record.Clusters)
 	a.Members.Catalog.Records(region, catalog.RecordReplica, func(r *catalog.Record) bool {
-		if !slices.Contains(clusters, r.Replica.Cluster) {
-			clusters = append(clusters, r.Replica.Cluster)
-		}
+		clusters = lists.AppendNew(clusters, r.Replica.Cluster)
 		return true
 	})
 	clusters = slices.DeleteFunc(clusters, func(cluster string) bool {

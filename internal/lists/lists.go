@@ -1,5 +1,5 @@
-// Package lists has the operations on slices that the standard library lacks. None of them changes its input, and an
-// empty result is nil.
+// Package lists has the operations on slices that the standard library lacks. None of them changes the elements of its
+// input, and an empty result is nil.
 package lists
 
 import (
@@ -46,4 +46,12 @@ func Find[T any](list []T, matches func(T) bool) (element T, found bool) {
 func First[T any](list []T, matches func(T) bool) T {
 	element, _ := Find(list, matches)
 	return element
+}
+
+// AppendNew appends an element, unless the list contains it.
+func AppendNew[T comparable](list []T, element T) []T {
+	if slices.Contains(list, element) {
+		return list
+	}
+	return append(list, element)
 }

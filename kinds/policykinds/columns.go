@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds"
 )
 
@@ -43,9 +43,7 @@ func routeBackends(r traffic.Route) string {
 			if len(rule.Backends) > 1 {
 				text += fmt.Sprint("=", b.Weight)
 			}
-			if !slices.Contains(backends, text) {
-				backends = append(backends, text)
-			}
+			backends = lists.AppendNew(backends, text)
 		}
 	}
 	return kinds.Commas(backends, "none")

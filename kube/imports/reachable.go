@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -75,9 +76,7 @@ func (in *Input) reachableCondition() metav1.Condition {
 			if clusters[o] == nil {
 				order = append(order, o)
 			}
-			if !slices.Contains(clusters[o], b.Set.Cluster) {
-				clusters[o] = append(clusters[o], b.Set.Cluster)
-			}
+			clusters[o] = lists.AppendNew(clusters[o], b.Set.Cluster)
 		}
 	}
 	if len(order) == 0 {

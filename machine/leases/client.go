@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/peering/machinetoken"
 	"github.com/federator/federator/source/setmerge"
@@ -174,9 +175,7 @@ func (t *table) apply(c *client, u lease.Update, now time.Time) {
 	for _, e := range leaving {
 		e.client = c
 		t.end(e, withdrawn, now)
-		if !slices.Contains(c.leaving, e) {
-			c.leaving = append(c.leaving, e)
-		}
+		c.leaving = lists.AppendNew(c.leaving, e)
 	}
 	t.register(c, now)
 	t.noteFailures(c, u.Failures, now)

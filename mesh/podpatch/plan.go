@@ -14,6 +14,7 @@ import (
 	mcs "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog/kubenames"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kube/keptname"
 )
 
@@ -123,9 +124,7 @@ func (w *Workload) planService(ctx context.Context, p *Plan, s *corev1.Service, 
 func (w *Workload) offer(export *mcs.ServiceExport, others ...string) Object {
 	accounts := strings.FieldsFunc(export.Annotations[kubenames.IdentitiesAnnotation], func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
 	for _, account := range append([]string{w.Account()}, others...) {
-		if !slices.Contains(accounts, account) {
-			accounts = append(accounts, account)
-		}
+		accounts = lists.AppendNew(accounts, account)
 	}
 	o := w.object(mcs.GroupVersion.String(), "ServiceExport", export.Name)
 	o["metadata"].(Object)["annotations"] = Object{kubenames.IdentitiesAnnotation: strings.Join(accounts, ",")}

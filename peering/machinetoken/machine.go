@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/token"
 )
@@ -168,9 +169,7 @@ func (m *Machine) Prefer(addresses []string) {
 func (m *Machine) withKept(addresses []string) []string {
 	addresses = slices.Clone(addresses)
 	for _, address := range m.kept {
-		if !slices.Contains(addresses, address) {
-			addresses = append(addresses, address)
-		}
+		addresses = lists.AppendNew(addresses, address)
 	}
 	return addresses
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // export is a service that a cluster exports, whether or not the rules allow it.
@@ -73,9 +74,6 @@ func (e exportEffect) warnings() (out []string) {
 
 // exportsNamed formats exports for a message.
 func exportsNamed(exports []export) string {
-	names := make([]string, len(exports))
-	for i, x := range exports {
-		names[i] = x.String()
-	}
+	names := lists.Strings(exports)
 	return fmt.Sprintf("%d export(s): %s", len(exports), strings.Join(brief.Most(names, maxListedExports), ", "))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/signals/health"
@@ -177,9 +178,7 @@ func (m *merger) addProblems(r Report, names map[string]string) {
 				if len(p.Found) > len(k.Found) && strings.HasPrefix(p.Found, k.Found) {
 					k.Found = reword.Replace(p.Found)
 				}
-				if !slices.Contains(k.Replicas, r.Replica) {
-					k.Replicas = append(k.Replicas, r.Replica)
-				}
+				k.Replicas = lists.AppendNew(k.Replicas, r.Replica)
 			}
 			continue
 		}

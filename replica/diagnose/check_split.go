@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -82,10 +83,7 @@ func partitionProblem(p feature.Problem, services []catalog.ServiceName) []featu
 	if len(services) == 0 {
 		return nil
 	}
-	var names []string
-	for _, name := range services {
-		names = append(names, name.String())
-	}
+	names := lists.Strings(services)
 	p.Subject = "service " + names[0]
 	if len(names) > 1 {
 		p.Subject = fmt.Sprintf("%d services", len(names))

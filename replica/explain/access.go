@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/routespb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -187,7 +188,5 @@ func intern(list *[]*routespb.Access, d *routespb.Access) *routespb.Access {
 // addDecision lists the servers that decide alike together.
 func (e *explanation) addDecision(servers string, d *routespb.Access) {
 	d = intern(&e.out.Access, d)
-	if !slices.Contains(d.Servers, servers) {
-		d.Servers = append(d.Servers, servers)
-	}
+	d.Servers = lists.AppendNew(d.Servers, servers)
 }

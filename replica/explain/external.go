@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/locality"
@@ -123,10 +124,7 @@ func (c *podCall) exitThrough(g *gateway.Gateway) string {
 	}
 	var exits []string
 	for _, region := range regions {
-		var addresses []string
-		for _, network := range g.Exits[region] {
-			addresses = append(addresses, gateway.Written(network))
-		}
+		addresses := lists.Map(g.Exits[region], gateway.Written)
 		exits = append(exits, fmt.Sprintf("in %s, as %s", region, strings.Join(addresses, " or ")))
 	}
 	return fmt.Sprintf("egressgateway/%s %s", g.Name,

@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/routespb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
@@ -337,9 +338,7 @@ func structOf(settings any) (*structpb.Struct, error) {
 
 func (e *explanation) warn(warnings ...string) {
 	for _, warning := range warnings {
-		if !slices.Contains(e.out.Warnings, warning) {
-			e.out.Warnings = append(e.out.Warnings, warning)
-		}
+		e.out.Warnings = lists.AppendNew(e.out.Warnings, warning)
 	}
 }
 

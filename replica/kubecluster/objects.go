@@ -3,7 +3,6 @@ package kubecluster
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -69,7 +68,10 @@ type ObjectStore struct {
 
 // PutObject implements [objectsync.Federation].
 func (s ObjectStore) PutObject(ctx context.Context, key catalog.ObjectKey, spec []byte, seen catalog.ObjectVersion) error {
-	err := s.adopt(ctx, key, seen)
+	var err error
+	if o := s.Catalog.Object(key); o != nil && o.Version == seen { // Raft may have an older version, as after a restore from a backup
+		err = s.Region.Adopt(ctx, s.Region.Meta(), o)
+	}
 	if err == nil {
 		err = s.Region.Write(ctx, &state.PutObject{ObjectKey: key, Spec: spec, Deleted: spec == nil, Seen: &seen})
 	}
@@ -77,26 +79,6 @@ func (s ObjectStore) PutObject(ctx context.Context, key catalog.ObjectKey, spec 
 		return objectsync.ErrConflict
 	}
 	return err
-}
-
-// adopt copies the version seen from the catalog into Raft if Raft has an older one, as after a restore from a backup. A write
-// that expects that version would otherwise conflict.
-func (s ObjectStore) adopt(ctx context.Context, key catalog.ObjectKey, seen catalog.ObjectVersion) error {
-	var inRaft catalog.ObjectVersion
-	s.Region.Read(func(stored *state.State) {
-		if o := stored.Object(key); o != nil {
-			inRaft = o.Version
-		}
-	})
-	if inRaft.Compare(seen) >= 0 {
-		return nil
-	}
-	objects := s.Catalog.Objects()
-	at := slices.IndexFunc(objects, func(o *catalog.Object) bool { return o.ObjectKey == key && o.Version == seen })
-	if at < 0 {
-		return nil // the object has changed meanwhile, and the write will report the conflict
-	}
-	return s.Region.Write(ctx, state.AdoptBeforeWrite(objects[at]))
 }
 
 // rolloutStarter implements [objectsync.Rollouts]. In its methods, document is the NAMESPACE/NAME of a Kubernetes object.

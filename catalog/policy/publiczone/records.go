@@ -3,6 +3,8 @@ package publiczone
 import (
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // The types of the records besides addresses.
@@ -51,9 +53,7 @@ type Records map[string][]Record
 // Add adds a record to a result of [Relative], unless it is there.
 func (all Records) Add(relative string, r Record) {
 	key := packed(relative)
-	if !slices.Contains(all[key], r) {
-		all[key] = append(all[key], r)
-	}
+	all[key] = lists.AppendNew(all[key], r)
 	for key != "" {
 		key = key[1+int(key[0]):]
 		if _, exists := all[key]; !exists {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/internal/lists"
 )
 
 // SharedServers says that an mTLS policy also applies to the servers of another port. A server
@@ -93,9 +94,7 @@ func (f *Federation) claimsOf(policies map[string]*catalog.MTLS) (claims map[ser
 	claims = map[serverKey][]claim{}
 	intended = map[SharedServers]bool{}
 	add := func(key serverKey, c claim) {
-		if !slices.Contains(claims[key], c) {
-			claims[key] = append(claims[key], c)
-		}
+		claims[key] = lists.AppendNew(claims[key], c)
 	}
 	services := f.withPolicies(nil)
 	for _, written := range slices.Sorted(maps.Keys(policies)) {

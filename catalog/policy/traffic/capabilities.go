@@ -3,6 +3,8 @@ package traffic
 import (
 	"slices"
 	"strings"
+
+	"github.com/federator/federator/internal/lists"
 )
 
 // Client is a kind of client, or a set of kinds combined with "|".
@@ -239,9 +241,7 @@ func (l Limitations) Warnings() (warnings []string) {
 // features returns each feature once, in the order of first use.
 func (l Limitations) features() (features []string) {
 	for _, found := range l {
-		if !slices.Contains(features, string(found.Feature)) {
-			features = append(features, string(found.Feature))
-		}
+		features = lists.AppendNew(features, string(found.Feature))
 	}
 	return features
 }

@@ -100,7 +100,7 @@ func departureKey(region, name string) catalog.ObjectKey {
 // the replica is removed. It must be called before the removal.
 func (t *Tracker) RecordDeparture(ctx context.Context, meta state.Meta, r catalog.Replica) error {
 	key := departureKey(r.Region, r.Name)
-	old, _ := t.newest(key)
+	old := t.newest(key)
 	d, _ := specOf[departure](old)
 	replicaKeys := t.keysOf(r.Name)
 	keys := append(slices.DeleteFunc(d.Keys, func(k identity.KeyID) bool { return slices.Contains(replicaKeys, k) }), replicaKeys...)
@@ -112,7 +112,7 @@ const departureTimeout = time.Minute
 
 // IsDeparting reports whether the removal of a registered replica of this region is in progress.
 func (t *Tracker) IsDeparting(r catalog.Replica) bool {
-	o, _ := t.newest(departureKey(r.Region, r.Name))
+	o := t.newest(departureKey(r.Region, r.Name))
 	d, ok := specOf[departure](o)
 	return ok && o.Version.Region == r.Region && d.DiskID == r.DiskID && t.Now().Sub(time.Unix(0, o.Version.HLC)) < departureTimeout
 }

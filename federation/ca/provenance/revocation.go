@@ -69,7 +69,7 @@ func (t *Tracker) IsRevoked(credential *catalog.Object) bool {
 }
 
 func (t *Tracker) has(key catalog.ObjectKey) bool {
-	o, _ := t.newest(key)
+	o := t.newest(key)
 	return o != nil
 }
 
@@ -79,7 +79,7 @@ const ownDeletionWithin = 10 * time.Second
 // deleteRevoked deletes the roles and machine tokens that this region has revoked, and a concurrent write has brought back.
 func (r *Revoker) deleteRevoked(ctx context.Context) (errs []error) {
 	for _, o := range slices.Concat(r.objects(catalog.KindOperator), r.objects(typeMachine)) {
-		revocation, _ := r.newest(RevocationKey(o))
+		revocation := r.newest(RevocationKey(o))
 		if revocation != nil && r.maintains(revocation.Version.Region) && r.age(revocation).Abs() > ownDeletionWithin {
 			errs = append(errs, r.replace(ctx, r.Region.Meta(), o.ObjectKey, o, nil))
 		}

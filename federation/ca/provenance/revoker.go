@@ -124,7 +124,7 @@ func (r *Revoker) revoke(ctx context.Context, c Credential) error {
 		return r.audited(ctx, c, name, func() error { return r.RevokeACMEKey(ctx, r.Region.Meta(), c) })
 	}
 	key := catalog.ObjectKey{Kind: catalog.ObjectKind(kind), Name: name}
-	o, _ := r.newest(key)
+	o := r.newest(key)
 	if o == nil || o.Deleted || !r.IsTainted(c) { // the credential was just deleted, recreated or kept
 		return nil
 	}
@@ -190,7 +190,7 @@ func (r *Revoker) evict(ctx context.Context, o *catalog.Object, rec record, name
 
 // replaceKeys replaces the secrets that an evicted replica could open, and then forgets the replica.
 func (r *Revoker) replaceKeys(ctx context.Context, o *catalog.Object, e eviction) error {
-	if current, _ := r.newest(o.ObjectKey); current == nil || current.Version != o.Version { // the catalog is behind
+	if current := r.newest(o.ObjectKey); current == nil || current.Version != o.Version { // the catalog is behind
 		return nil
 	}
 	change := &pb.ChangeCARequest{Action: "rotate", Level: string(rotation.Gossip)}

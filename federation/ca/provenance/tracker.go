@@ -52,16 +52,17 @@ func (c Credential) key() catalog.ObjectKey {
 	return catalog.ObjectKey{Kind: catalog.KindProvenance, Name: string(c)}
 }
 
-// newest returns the current version of an object, which may be a deletion, or nil; inRaft is the version in the local Raft
-// state. The region's own writes reach Raft first, and those of other regions reach the catalog first.
-func (t *Tracker) newest(key catalog.ObjectKey) (newest, inRaft *catalog.Object) {
+// newest returns the current version of an object, which may be a deletion, or nil.
+// The region's own writes reach Raft first, and those of other regions reach the catalog first.
+func (t *Tracker) newest(key catalog.ObjectKey) *catalog.Object {
+	var inRaft *catalog.Object
 	t.Region.Read(func(s *state.State) { inRaft = s.Object(key) })
-	newest = t.Members.Catalog.Object(key)
+	newest := t.Members.Catalog.Object(key)
 	writtenHere := inRaft != nil && inRaft.Version.Region == t.Members.Self.Region
 	if writtenHere && (newest == nil || inRaft.Version.Compare(newest.Version) > 0) {
-		newest = inRaft
+		return inRaft
 	}
-	return newest, inRaft
+	return newest
 }
 
 func specOf[T any](o *catalog.Object) (spec T, ok bool) {
@@ -83,11 +84,8 @@ func (t *Tracker) replace(ctx context.Context, meta state.Meta, key catalog.Obje
 	}
 	if old != nil {
 		put.Seen = &old.Version
-		// The write is compared with the version in Raft. If old is another region's write that only the catalog has, store it first.
-		if _, inRaft := t.newest(key); inRaft == nil || inRaft.Version.Compare(old.Version) < 0 {
-			if _, err := t.Region.Propose(ctx, meta, state.AdoptBeforeWrite(old)); err != nil {
-				return err
-			}
+		if err := t.Region.Adopt(ctx, meta, old); err != nil {
+			return err
 		}
 	}
 	_, err = t.Region.Propose(ctx, meta, put)
@@ -95,13 +93,13 @@ func (t *Tracker) replace(ctx context.Context, meta state.Meta, key catalog.Obje
 }
 
 func (t *Tracker) recordOf(c Credential) record {
-	o, _ := t.newest(c.key())
+	o := t.newest(c.key())
 	r, _ := specOf[record](o)
 	return r
 }
 
 func (t *Tracker) setRecord(ctx context.Context, meta state.Meta, c Credential, r record) error {
-	o, _ := t.newest(c.key())
+	o := t.newest(c.key())
 	switch old, _ := specOf[record](o); {
 	case slices.Equal(old.Chain, r.Chain) && slices.Equal(old.Creations, r.Creations):
 		return nil
@@ -206,7 +204,7 @@ func (t *Tracker) Exists(c Credential) (found bool) {
 		found = len(t.recordOf(c).Chain) > 0 && !t.IsRevokedACMEKey(c)
 	case typeMachine, typeOperator:
 		name, _, _ = strings.Cut(name, "@")
-		o, _ := t.newest(catalog.ObjectKey{Kind: catalog.ObjectKind(kind), Name: name})
+		o := t.newest(catalog.ObjectKey{Kind: catalog.ObjectKind(kind), Name: name})
 		found = o != nil && !o.Deleted
 	case typeReplica:
 		region, name := c.replica()

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/signals/health"
@@ -31,10 +32,7 @@ func (s *Server) exitsOf(name string) (exits []string) {
 	}
 	working := g.Working(s.Catalog.Service(g.Service))
 	for _, region := range slices.Sorted(maps.Keys(g.Exits)) {
-		var addresses []string
-		for _, network := range g.Exits[region] {
-			addresses = append(addresses, gateway.Written(network))
-		}
+		addresses := lists.Map(g.Exits[region], gateway.Written)
 		exits = append(exits, fmt.Sprintf("%s: %s (%d working)", region, brief.List(addresses, shownReasons), working[region]))
 	}
 	return exits

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/install"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/signals/health"
@@ -137,9 +138,7 @@ func (a *app) checkClusters(cmd *cobra.Command, probing probeFlags) (*pb.CheckRe
 		all.Problems = append(all.Problems, found.GetProblems()...)
 		addHealth(all, found)
 		for _, c := range found.GetChecked() {
-			if !slices.Contains(all.Checked, c) {
-				all.Checked = append(all.Checked, c)
-			}
+			all.Checked = lists.AppendNew(all.Checked, c)
 		}
 	}
 	if probing.enabled {
@@ -274,9 +273,7 @@ func addHealth(all, found *pb.CheckResponse) {
 	order := []string{"", "healthy", "unknown", "degraded", "unhealthy"}
 	all.Health = slices.MaxFunc(levels, func(a, b string) int { return cmp.Compare(slices.Index(order, a), slices.Index(order, b)) })
 	for _, reason := range found.GetHealthReasons() {
-		if !slices.Contains(all.HealthReasons, reason) {
-			all.HealthReasons = append(all.HealthReasons, reason)
-		}
+		all.HealthReasons = lists.AppendNew(all.HealthReasons, reason)
 	}
 }
 

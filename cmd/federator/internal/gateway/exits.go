@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/kindspb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kinds/egress"
 	"github.com/federator/federator/kinds/egress/gateway"
 )
@@ -44,9 +45,7 @@ address also has its gateway and its region.`,
 			}
 			var lines []string
 			for _, e := range exits {
-				if !slices.Contains(lines, e.Address) {
-					lines = append(lines, e.Address)
-				}
+				lines = lists.AppendNew(lines, e.Address)
 			}
 			return a.PrintResult(map[string][]exit{"addresses": exits}, strings.Join(lines, "\n"))
 		},
