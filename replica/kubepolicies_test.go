@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/authorship"
 	"github.com/federator/federator/federation/objects"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
@@ -162,6 +163,10 @@ func TestPutPolicyReplacesObservedVersion(t *testing.T) {
 			Spec:      spec,
 			Version:   catalog.ObjectVersion{Generation: first.Generation + 6, HLC: first.HLC + 1, Region: "west"},
 			Actor:     "test",
+		}
+		ca, _ := a.keystore.Signer()
+		if last, err = authorship.Sign(last, ca); err != nil { // another region's copy counts only with the writer's signature
+			t.Fatal(err)
 		}
 		err = a.catalog.Reset(catalog.Snapshot{
 			Region:  "east",
