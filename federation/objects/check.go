@@ -94,8 +94,9 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			Subject:  "region " + facts.Region,
 			Expected: "the region stores every object that has its signature",
 			Found:    "these objects are in effect, and the region has no record of writing them: " + brief.List(names, maxNamed),
-			Action: "if the region has gone back to older data, apply them again here, and then delete those that you do not want. " +
-				"If none of your operators wrote them, its CA key was stolen: federator ca taint intermediate --region " + facts.Region,
+			Action: "review them: federator get all. If the region has gone back to older data, apply them again here, and then delete " +
+				"those that you do not want. Only if none of your operators wrote them, its CA key was stolen: " +
+				"federator ca taint intermediate --region " + facts.Region,
 		})
 	}
 	return []feature.Examination{e}

@@ -340,7 +340,7 @@ func (v *View) checkEpoch() []feature.Problem {
 		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(),
 			Expected: "the same policies, evacuations and operators as in the other regions",
 			Found:    "it has merged the objects of the regions that have answered; until all have, it votes on no drill or rollout",
-			Action:   "make sure that all regions are running and reachable; federator status names those that are not. Remove a region only if it is permanently lost"})
+			Action:   "check whether all regions are running and reachable: federator status. Remove a region only if it is permanently lost"})
 	}
 	return out
 }

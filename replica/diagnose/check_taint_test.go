@@ -118,7 +118,7 @@ var _ = registerCases(
 			v.rotations().Tainted.Suspended = []provenance.Suspension{{Credential: "acme/shop/lego/01", Operator: "ada", Region: "eu-central"}}
 		},
 		want:     []finding{{Severity: "error", Code: "credential-suspended", Subject: "acme/shop/lego/01"}},
-		wantText: "ca keep acme/shop/lego/01; if it is not, run in the key's cluster: federator ingress acme-key delete shop/lego",
+		wantText: "ca keep acme/shop/lego/01. Only if it is not, run in the key's cluster: federator ingress acme-key delete shop/lego",
 	},
 	problemCase{
 		name: "a deleted operator has admitted a replica",
@@ -126,7 +126,7 @@ var _ = registerCases(
 			v.rotations().Tainted.Suspended = []provenance.Suspension{{Credential: "replica/eu-central/x", Operator: "ada", Region: "eu-central"}}
 		},
 		want:     []finding{{Severity: "error", Code: "replica-unapproved", Subject: "replica/eu-central/x"}},
-		wantText: "federator ca keep replica/eu-central/x; if it is not, run in region eu-central: federator leave x --compromised",
+		wantText: "federator ca keep replica/eu-central/x. Only if it is not, run in region eu-central: federator leave x --compromised",
 	},
 	problemCase{
 		name:     "tainted credentials made changes",
