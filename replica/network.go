@@ -63,9 +63,9 @@ func openNetwork(ctx context.Context, s *storage) (*network, error) {
 
 func (r *network) openImports() (err error) {
 	self := r.info.Replica
-	r.superseded = takeback.NewSuperseded(r.tee, r.members, r.dir, r.log)
+	r.superseded = takeback.NewSuperseded(r.members, r.dir, r.log)
 	r.importer, err = replication.NewImporter(replication.ImporterConfig{
-		Region: self.Region, Sink: r.superseded, Dial: r.peers.Dial,
+		Region: self.Region, Sink: r.tee, BeforeSnapshot: r.superseded.Keep, Dial: r.peers.Dial,
 		Slow: r.lateGossip.isSlow, Broke: r.closeWatch.StreamBroke,
 		PeerAddress: self.PeerAddress, GossipAddress: self.GossipAddress, Protocol: state.Protocol,
 		Epoch:     func() uint64 { return r.catalog.Version(self.Region).Epoch },

@@ -168,7 +168,8 @@ func TestAppliedServicesSurvive(t *testing.T) {
 		// The region with the newest copy gets the new epoch before it is asked, and both sides restart.
 		f.kill(n)
 		snapshot, _ := stale.catalog.Snapshot("r1")
-		must.OK(f.t, newest.superseded.Reset(snapshot))
+		newest.superseded.Keep(snapshot)
+		must.OK(f.t, newest.tee.Reset(snapshot))
 		f.wait(40 * time.Second)
 		f.kill(newest)
 		f.start(newest)

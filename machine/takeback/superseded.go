@@ -21,10 +21,9 @@ import (
 	"github.com/federator/federator/peering/rpc"
 )
 
-// Superseded is the sink of the imports. When a region's new epoch replaces this replica's copy, it keeps the applied services of
+// Superseded watches the imports. When a region's new epoch replaces this replica's copy, it keeps the applied services of
 // that copy until the region has merged them, because the region may have been restored while it could not reach this replica.
 type Superseded struct {
-	replication.Sink
 	members *membership.Members
 	path    string
 	log     *slog.Logger
@@ -43,18 +42,18 @@ type KeptCopy struct {
 	Differ []string `json:"differ,omitempty"`
 }
 
-// NewSuperseded returns a sink that passes everything on to next.
-func NewSuperseded(next replication.Sink, members *membership.Members, dir datadir.Dir, log *slog.Logger) *Superseded {
-	s := &Superseded{Sink: next, members: members, path: dir.SupersededServicesFile(), log: log, changed: make(chan struct{}, 1)}
+// NewSuperseded loads the copies that an earlier process has kept.
+func NewSuperseded(members *membership.Members, dir datadir.Dir, log *slog.Logger) *Superseded {
+	s := &Superseded{members: members, path: dir.SupersededServicesFile(), log: log, changed: make(chan struct{}, 1)}
 	if !load(s.path, &s.kept, log) {
 		s.kept = nil
 	}
 	return s
 }
 
-// Reset implements [replication.Sink].
-func (s *Superseded) Reset(next catalog.Snapshot) error {
-	if held := s.Version(next.Region).Epoch; held != 0 && held < next.Version.Epoch && !s.members.Removed(next.Region, held) {
+// Keep must be called before a snapshot replaces the copy of its region.
+func (s *Superseded) Keep(next catalog.Snapshot) {
+	if held := s.members.Catalog.Version(next.Region).Epoch; held != 0 && held < next.Version.Epoch && !s.members.Removed(next.Region, held) {
 		old := copyIn(s.members.Catalog, next.Region)
 		before, after := old.digests(), copyOf(next).digests()
 		differ := maps.Clone(before)
@@ -69,7 +68,6 @@ func (s *Superseded) Reset(next catalog.Snapshot) error {
 		s.mu.Unlock()
 		wait.Wake(s.changed)
 	}
-	return s.Sink.Reset(next)
 }
 
 // drop removes some copies. The caller holds the lock.
@@ -104,8 +102,8 @@ func (s *Superseded) Run(ctx context.Context) error {
 
 // newest returns the newest copy of a region from before its new epoch, or nil if the region need not ask again.
 func (s *Superseded) newest(region string, merged catalog.Version, epoch uint64) (newest *appliedCopy) {
-	// The catalog is read first, because Reset keeps a copy before it replaces it.
-	if held := s.Version(region); held.Epoch != 0 && (epoch == 0 || held.Epoch < epoch) {
+	// The catalog is read first, because Keep runs before a copy is replaced.
+	if held := s.members.Catalog.Version(region); held.Epoch != 0 && (epoch == 0 || held.Epoch < epoch) {
 		if held.Compare(merged) <= 0 {
 			return &appliedCopy{Version: held}
 		}

@@ -8,7 +8,7 @@
 //     version, or a full snapshot if those are no longer kept. It buffers nothing for
 //     a slow consumer, which gets a new snapshot instead.
 //   - [Importer] maintains one link per remote region, and passes the data to a
-//     [Sink]. The upstream is a replica of that region, or else a local replica that
+//     [Tee]. The upstream is a replica of that region, or else a local replica that
 //     relays the stream. The protocol (receiver.go) and the selection of upstreams
 //     (selector.go) do no I/O.
 //   - [Tee] is that sink. It updates the catalog, then the feed, then the cache.

@@ -19,19 +19,6 @@ import (
 	"github.com/federator/federator/catalog"
 )
 
-// Sink stores the data that links receive. It is called by one goroutine per region.
-type Sink interface {
-	// Reset replaces the state of a region if the snapshot is newer; see [catalog.Snapshot.Replaces].
-	Reset(catalog.Snapshot) error
-	// Apply applies one delta. It ignores a delta that was already applied, and returns catalog.ErrGap if the previous one
-	// is missing.
-	Apply(catalog.Delta) error
-	// Version returns the stored version of a region, or zero.
-	Version(region string) catalog.Version
-	// Partial reports whether the stored records lack fields; see [catalog.Snapshot.Partial].
-	Partial(region string) bool
-}
-
 // Dial opens a connection to the peering port of a replica. The importer closes
 // it when the stream ends, so it should not be shared.
 type Dial func(context.Context, catalog.Replica) (grpc.ClientConnInterface, io.Closer, error)
@@ -56,8 +43,11 @@ type ImporterConfig struct {
 	// older one are not used as relays, because their records may lack fields. 0 disables the
 	// check.
 	Protocol int
-	Sink     Sink
-	Dial     Dial
+	// Sink stores the data that links receive. It is called by one goroutine per region.
+	Sink *Tee
+	// BeforeSnapshot is called before a snapshot replaces the copy of its region. It may be nil.
+	BeforeSnapshot func(catalog.Snapshot)
+	Dial           Dial
 	// Directory is read at the start, and again after each signal on Changed.
 	Directory func() Directory
 	Changed   <-chan struct{}

@@ -249,11 +249,10 @@ func (l *link) apply(s *session, e effect) error {
 	sink, m := l.im.cfg.Sink, l.im.metrics
 	switch {
 	case e.reset != nil:
-		reset := sink.Reset
-		if tee, ok := sink.(*Tee); ok {
-			reset = tee.resync // the same result, but it reuses the unchanged records
+		if before := l.im.cfg.BeforeSnapshot; before != nil {
+			before(*e.reset)
 		}
-		if err := reset(*e.reset); err != nil {
+		if err := sink.resync(*e.reset); err != nil {
 			return err
 		}
 		if e.reset.Repair { // the snapshot has replaced a diverged copy

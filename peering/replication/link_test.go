@@ -264,13 +264,13 @@ func TestCacheServesAfterRestartDuringPartition(t *testing.T) {
 
 // slowSink blocks until the test releases it.
 type slowSink struct {
-	Sink
+	View
 	held chan struct{}
 }
 
-func (s *slowSink) Apply(d catalog.Delta) error {
+func (s *slowSink) Apply(d catalog.Delta, now time.Time) error {
 	<-s.held
-	return s.Sink.Apply(d)
+	return s.View.Apply(d, now)
 }
 
 // The receiver is blocked while eu publishes more deltas than its feed keeps. The server must not buffer them without limit, so
@@ -279,7 +279,7 @@ func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
 	slow := &slowSink{held: make(chan struct{})}
-	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { slow.Sink = t; return slow }})
+	us := n.start("us", "us-0", options{epoch: 1, view: func(v View) View { slow.View = v; return slow }})
 	us.startEpoch(1)
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	// Publish until the feed has dropped deltas that the server has neither sent nor read as part of a batch. The number varies
@@ -311,15 +311,15 @@ func TestSlowConsumerGetsASnapshotInsteadOfABacklog(t *testing.T) {
 
 // forgetfulSink loses a delta.
 type forgetfulSink struct {
-	Sink
+	View
 	lose atomic.Bool
 }
 
-func (s *forgetfulSink) Apply(d catalog.Delta) error {
+func (s *forgetfulSink) Apply(d catalog.Delta, now time.Time) error {
 	if s.lose.CompareAndSwap(true, false) {
 		return nil
 	}
-	return s.Sink.Apply(d)
+	return s.View.Apply(d, now)
 }
 
 // The sink loses the last delta. The version in the next heartbeat reveals the gap.
@@ -327,7 +327,7 @@ func TestGapIsHealedByACompleteSnapshot(t *testing.T) {
 	n := newNetwork(t)
 	eu := n.region("eu", replicaCount(1), endpointSet("web", 1))[0]
 	sink := &forgetfulSink{}
-	us := n.start("us", "us-0", options{epoch: 1, sink: func(t *Tee) Sink { sink.Sink = t; return sink }})
+	us := n.start("us", "us-0", options{epoch: 1, view: func(v View) View { sink.View = v; return sink }})
 	await.True(t, time.Minute, "synced", func() bool { return us.isSyncedWith(eu) })
 	sink.lose.Store(true)
 	eu.publish(endpointSet("web", 2))

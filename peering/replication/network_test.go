@@ -135,7 +135,7 @@ type replica struct {
 type options struct {
 	cache   string
 	removed func(string, uint64) bool
-	sink    func(*Tee) Sink
+	view    func(View) View
 	epoch   uint64
 	noServe bool
 	// protocol is the newest Raft protocol that the replica supports.
@@ -167,9 +167,9 @@ func (n *network) start(region, name string, o options) *replica {
 		_, err = r.Restore()
 		panicOn(err)
 	}
-	var sink Sink = r.Tee
-	if o.sink != nil {
-		sink = o.sink(r.Tee)
+	sink := new(*r.Tee)
+	if o.view != nil {
+		sink.View = o.view(sink.View)
 	}
 	var err error
 	r.importer, err = NewImporter(ImporterConfig{

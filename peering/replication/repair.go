@@ -26,8 +26,8 @@ type divergence struct {
 
 // digest returns the digest (a hash of all records) of the local copy at a version, or nil. Only a [Tee] with a feed has digests.
 func (l *link) digest(v catalog.Version) *pb.Digest {
-	if tee, ok := l.im.cfg.Sink.(*Tee); ok && tee.Feed != nil {
-		return tee.Feed.digest(l.region, v)
+	if feed := l.im.cfg.Sink.Feed; feed != nil {
+		return feed.digest(l.region, v)
 	}
 	return nil
 }
@@ -78,8 +78,8 @@ func (l *link) claimedDigest(held catalog.Version) (digest *pb.Digest, repair bo
 		return nil, d.repairPending
 	}
 	// Wait for the digest: a region that was restored from a copy needs it to notice that it has reused a version.
-	if tee, ok := l.im.cfg.Sink.(*Tee); ok && tee.Feed != nil {
-		digest = tee.Feed.awaitDigest(l.region, held)
+	if feed := l.im.cfg.Sink.Feed; feed != nil {
+		digest = feed.awaitDigest(l.region, held)
 	}
 	return digest, false
 }

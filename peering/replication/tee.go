@@ -17,7 +17,7 @@ type View interface {
 	Partial(region string) bool
 }
 
-// Tee is the [Sink] that passes the records of other regions to three stores, in this order: the catalog that clients read
+// Tee passes the records of other regions to three stores, in this order: the catalog that clients read
 // (View), the recent changes that are relayed to other local replicas (Feed), and the copy on disk (Cache).
 type Tee struct {
 	View  View
@@ -44,13 +44,13 @@ func (t *Tee) Restore() (int, error) {
 	return len(all), errors.Join(errs...)
 }
 
-// Version implements [Sink].
+// Version returns the stored version of a region, or zero.
 func (t *Tee) Version(region string) catalog.Version { return t.View.Version(region) }
 
-// Partial implements [Sink].
+// Partial reports whether the stored records lack fields; see [catalog.Snapshot.Partial].
 func (t *Tee) Partial(region string) bool { return t.View.Partial(region) }
 
-// Reset implements [Sink].
+// Reset replaces the state of a region if the snapshot is newer; see [catalog.Snapshot.Replaces].
 func (t *Tee) Reset(s catalog.Snapshot) error {
 	if err := t.View.Reset(s, t.Now()); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (t *Tee) Reset(s catalog.Snapshot) error {
 	return nil
 }
 
-// Apply implements [Sink].
+// Apply applies one delta. It ignores a delta that was already applied, and returns catalog.ErrGap if the previous one is missing.
 func (t *Tee) Apply(d catalog.Delta) error {
 	if err := t.View.Apply(d, t.Now()); err != nil {
 		return err

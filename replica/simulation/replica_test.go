@@ -73,7 +73,8 @@ func (r *replica) open(dir string, seeds []catalog.Replica) error {
 
 func (r *replica) openImporter() (err error) {
 	r.importer, err = replication.NewImporter(replication.ImporterConfig{
-		Region: r.self.Region, Sink: countingSink{r.tee, r}, Dial: r.dialReplication, Protocol: state.Protocol,
+		Region: r.self.Region, Sink: &replication.Tee{View: countingView{r.catalog, r}, Feed: r.tee.Feed, Now: time.Now},
+		Dial: r.dialReplication, Protocol: state.Protocol,
 		PeerAddress: r.self.PeerAddress, GossipAddress: r.self.GossipAddress,
 		Epoch:   func() uint64 { return r.catalog.Version(r.self.Region).Epoch },
 		Changed: r.directoryChanged, Removed: r.members.Removed,
@@ -88,15 +89,15 @@ func (r *replica) openImporter() (err error) {
 	return err
 }
 
-// countingSink counts [replica.rebuilds].
-type countingSink struct {
-	*replication.Tee
+// countingView counts [replica.rebuilds].
+type countingView struct {
+	*catalog.Catalog
 	replica *replica
 }
 
-func (s countingSink) Apply(d catalog.Delta) error {
+func (s countingView) Apply(d catalog.Delta, now time.Time) error {
 	before := s.replica.catalog.Conditions()
-	err := s.Tee.Apply(d)
+	err := s.Catalog.Apply(d, now)
 	if s.replica.catalog.Conditions() != before {
 		s.replica.rebuilds.Add(1)
 	}
