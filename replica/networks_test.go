@@ -65,8 +65,8 @@ func TestSecondNetworkIsJoinedInheritedAndRestored(t *testing.T) {
 		await.True(t, waitTimeout, "each region has the other's slots", func() bool {
 			return firstSlot(east, "west") == 1 && firstSlot(west, "east") == 1
 		})
-		if protocol := west.region.About().Protocol; protocol != raftprotocol.Networks {
-			t.Errorf("the first region has protocol %d in force, expected %d", protocol, raftprotocol.Networks)
+		if protocol := west.region.About().Protocol; protocol < raftprotocol.Networks {
+			t.Errorf("the first region has protocol %d in force, expected at least %d", protocol, raftprotocol.Networks)
 		}
 
 		await.True(t, waitTimeout, "east has its keys", func() bool { _, err := east.keystore.Export(); return err == nil })

@@ -43,6 +43,7 @@ func simulate(t *testing.T, regions int) (m measurements) {
 			f.until("all regions know the new one", f.knowsAll)
 			return time.Since(start)
 		})
+		f.settle(3 * afterLeaders) // a region may publish its round-trip time to the new one a little later
 		f.measureRest(&m)
 		m.goroutines = float64(runtime.NumGoroutine() - goroutines)
 		m.join = join.minusRest(m.rest, records, gossipPackets, gossipStreams)

@@ -1582,7 +1582,11 @@ type Object struct {
 	// JSON.
 	Spec    []byte `protobuf:"bytes,4,opt,name=spec,proto3" json:"spec,omitempty"`
 	Deleted bool   `protobuf:"varint,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Actor   string `protobuf:"bytes,7,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Always empty, because tombstones now expire by time.
+	//
+	// Deprecated: Marked as deprecated in federator/v1/catalog.proto.
+	Acks  []string `protobuf:"bytes,6,rep,name=acks,proto3" json:"acks,omitempty"`
+	Actor string   `protobuf:"bytes,7,opt,name=actor,proto3" json:"actor,omitempty"`
 	// The SubjectPublicKeyInfo of a region's CA, and its signature of this version. Both are empty until the version is signed.
 	SigningKey []byte `protobuf:"bytes,8,opt,name=signing_key,json=signingKey,proto3" json:"signing_key,omitempty"`
 	Signature  []byte `protobuf:"bytes,9,opt,name=signature,proto3" json:"signature,omitempty"`
@@ -1655,6 +1659,14 @@ func (x *Object) GetDeleted() bool {
 		return x.Deleted
 	}
 	return false
+}
+
+// Deprecated: Marked as deprecated in federator/v1/catalog.proto.
+func (x *Object) GetAcks() []string {
+	if x != nil {
+		return x.Acks
+	}
+	return nil
 }
 
 func (x *Object) GetActor() string {
@@ -2225,19 +2237,20 @@ const file_federator_v1_catalog_proto_rawDesc = "" +
 	"\fmax_protocol\x18\f \x01(\rR\vmaxProtocol\x12\x14\n" +
 	"\x05build\x18\r \x01(\tR\x05build\x127\n" +
 	"\tjoined_at\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\bjoinedAt\x12\x18\n" +
-	"\anetwork\x18\x0f \x01(\tR\anetwork\"\x92\x02\n" +
+	"\anetwork\x18\x0f \x01(\tR\anetwork\"\xa4\x02\n" +
 	"\x06Object\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x125\n" +
 	"\aversion\x18\x03 \x01(\v2\x1b.federator.v1.ObjectVersionR\aversion\x12\x12\n" +
 	"\x04spec\x18\x04 \x01(\fR\x04spec\x12\x18\n" +
-	"\adeleted\x18\x05 \x01(\bR\adeleted\x12\x14\n" +
+	"\adeleted\x18\x05 \x01(\bR\adeleted\x12\x16\n" +
+	"\x04acks\x18\x06 \x03(\tB\x02\x18\x01R\x04acks\x12\x14\n" +
 	"\x05actor\x18\a \x01(\tR\x05actor\x12\x1f\n" +
 	"\vsigning_key\x18\b \x01(\fR\n" +
 	"signingKey\x12\x1c\n" +
 	"\tsignature\x18\t \x01(\fR\tsignature\x12 \n" +
 	"\vunconfirmed\x18\n" +
-	" \x01(\bR\vunconfirmedJ\x04\b\x06\x10\a\"\xa1\x02\n" +
+	" \x01(\bR\vunconfirmed\"\xa1\x02\n" +
 	"\x06Region\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
