@@ -37,8 +37,8 @@ func (a *agent) awaitSuspended(t *testbed, want ...string) {
 	})
 }
 
-func keep(t *testbed, by pb.OperatorClient, credentials ...string) {
-	must.Get(by.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: credentials}))
+func keep(t *testbed, by pb.OperatorClient, credentials ...string) []string {
+	return must.Get(by.ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: credentials})).GetPlan()
 }
 
 func deleteOperator(t *testbed, by pb.OperatorClient, name string) {
@@ -84,10 +84,20 @@ func TestSuspensionOfWhatADeletedOperatorHasCreated(t *testing.T) {
 		west.awaitSuspended(t, everywhere...)
 		east.awaitSuspended(t, append(everywhere, "token/"+join.ID)...)
 		for _, at := range []*agent{west, east} {
-			expectRefusal(t, operatorAt(t, eve, at).call(t), "federator ca keep operator/eve")
+			expectRefusal(t, operatorAt(t, eve, at).call(t), "federator operator create eve --role ROLE")
 			expectRefusal(t, operatorAt(t, stolenBob, at).call(t), "operator/bob is suspended")
 			for _, valid := range []*identity.Source{earlier, unrelated} {
 				must.OK(t, operatorAt(t, valid, at).call(t))
+			}
+		}
+		for _, info := range must.Get(east.localOperator(t).ListTokens(t.Context(), &pb.ListTokensRequest{})).GetTokens() {
+			if (info.GetState() == "suspended") != (info.GetId() == join.ID) {
+				t.Errorf("expected only token %s to be listed as suspended, found %v", join.ID, info)
+			}
+		}
+		for _, info := range must.Get(east.localOperator(t).ListMachineTokens(t.Context(), &pb.ListMachineTokensRequest{})).GetTokens() {
+			if (info.GetState() == "suspended") != (info.GetId() == machine.TokenID) {
+				t.Errorf("expected only token %s to be listed as suspended, found %v", machine.TokenID, info)
 			}
 		}
 		must.Get(east.workloads.MachineSVID(t.Context(), earlierMachine))
@@ -96,7 +106,14 @@ func TestSuspensionOfWhatADeletedOperatorHasCreated(t *testing.T) {
 		_, err = Join(t.Context(), JoinOptions{Place: newPlace(t, "east", "y"), Token: join})
 		expectRefusal(t, err, "federator ca keep token/"+join.ID)
 
-		keep(t, west.localOperator(t), "operator/eve", "replica/east/x")
+		_, err = west.localOperator(t).ChangeCA(t.Context(), &pb.ChangeCARequest{Action: "keep", Credentials: []string{"operator/eve", "operator/bob"}})
+		expectRefusal(t, err, "federator operator create bob --role ROLE")
+		expectRefusal(t, operatorAt(t, stolenBob, west).call(t), "operator/bob is suspended")
+		expectRefusal(t, operatorAt(t, eve, west).call(t), "operator/eve is suspended")
+
+		if plan := keep(t, west.localOperator(t), "operator/eve", "replica/east/x"); !strings.Contains(plan[0], "ada, may still hold its key") {
+			t.Errorf("expected a warning of who has the key, found %q", plan)
+		}
 		bob := createOperator(t, west.localOperator(t), "bob")
 		east.awaitSuspended(t, "machine/"+machine.TokenID, "token/"+join.ID)
 		connectOperator(t, eve, east)

@@ -121,6 +121,14 @@ var _ = registerCases(
 		wantText: "ca keep acme/shop/lego/01. Only if it is not, run in the key's cluster: federator ingress acme-key delete shop/lego",
 	},
 	problemCase{
+		name: "a deleted operator has renewed another one",
+		setup: func(v *View) {
+			v.rotations().Tainted.Suspended = []provenance.Suspension{{Credential: "operator/bob", Operator: "ada", Region: "eu-central"}}
+		},
+		want:     []finding{{Severity: "error", Code: "credential-suspended", Subject: "operator/bob"}},
+		wantText: "if so run federator operator create bob --role ROLE. Only if it is not, run federator operator delete bob",
+	},
+	problemCase{
 		name: "a deleted operator has admitted a replica",
 		setup: func(v *View) {
 			v.rotations().Tainted.Suspended = []provenance.Suspension{{Credential: "replica/eu-central/x", Operator: "ada", Region: "eu-central"}}

@@ -133,6 +133,7 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 	if err := s.MayCreate(ctx); err != nil && !holdsRoot {
 		return nil, err
 	}
+	warnings := map[string]string{}
 	for _, name := range names {
 		// Keeping a join token only ends its suspension, because a taint revokes all unused ones.
 		c := provenance.Credential(name)
@@ -143,6 +144,10 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 					"or a name that federator check prints in this region",
 					name))
 		}
+		var err error
+		if warnings[name], err = s.Provenance.CheckKeep(c); err != nil {
+			return nil, apierror.Unmet("REFUSED", "%v", err)
+		}
 	}
 	answer := &pb.ChangeCAResponse{}
 	for _, name := range names {
@@ -152,7 +157,7 @@ func (s *Service) Keep(ctx context.Context, r *pb.ChangeCARequest) (*pb.ChangeCA
 		if _, err := s.Note(ctx, "ca-keep", name, "the caller counts as its creator"); err != nil {
 			return nil, err
 		}
-		answer.Plan = append(answer.Plan, name+" now counts as created by "+s.Meta(ctx).Actor)
+		answer.Plan = append(answer.Plan, name+" now counts as created by "+s.Meta(ctx).Actor+warnings[name])
 	}
 	return answer, nil
 }

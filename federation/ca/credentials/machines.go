@@ -120,6 +120,11 @@ func (s *Service) machineInfo(o *catalog.Object) *pb.MachineTokenInfo {
 // ListMachineTokens lists the machine tokens of all regions.
 func (s *Service) ListMachineTokens(_ context.Context, r *pb.ListMachineTokensRequest) (*pb.ListMachineTokensResponse, error) {
 	part, next, err := objectapi.Page(r.GetPage(), s.valid(token.KindMachine), objectapi.NameOf, s.machineInfo)
+	for _, info := range part {
+		if s.Provenance.IsSuspended(provenance.Machine(info.GetId())) {
+			info.State = "suspended"
+		}
+	}
 	return &pb.ListMachineTokensResponse{Tokens: part, NextPage: next}, err
 }
 

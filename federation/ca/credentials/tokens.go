@@ -124,7 +124,13 @@ func (s *Service) ListTokens(_ context.Context, r *pb.ListTokensRequest) (*pb.Li
 	tokens := s.tokens()
 	slices.SortStableFunc(tokens, func(a, b state.Token) int { return b.CreatedAt.Compare(a.CreatedAt) })
 	part, next, err := objectapi.Page(r.GetPage(), tokens, func(t state.Token) string { return t.ID },
-		func(t state.Token) *pb.TokenInfo { return tokenInfo(t, s.Now()) })
+		func(t state.Token) *pb.TokenInfo {
+			info := tokenInfo(t, s.Now())
+			if info.State == "unused" && s.Provenance.IsSuspended(provenance.Token(t.ID)) {
+				info.State = "suspended"
+			}
+			return info
+		})
 	return &pb.ListTokensResponse{Tokens: part, NextPage: next}, err
 }
 

@@ -164,8 +164,37 @@ func (s *Suspension) Cause() string {
 }
 
 func (s *Suspension) Error() string {
-	return fmt.Sprintf("%s is suspended, because %s; an admin who recognizes it runs `federator ca keep %[1]s`", s.Credential, s.Cause())
+	return fmt.Sprintf("%s is suspended, because %s; an admin who recognizes it runs `%s`", s.Credential, s.Cause(), s.Remedy())
 }
+
+// Remedy returns the command that makes the credential usable again. Whoever has created or renewed an operator has seen a private key
+// for it, so an operator needs a new grant, which ends all its earlier certificates.
+func (s *Suspension) Remedy() string {
+	if kind, name := s.Credential.split(); kind == typeOperator {
+		return "federator operator create " + name + " --role ROLE"
+	}
+	return "federator ca keep " + string(s.Credential)
+}
+
+// CheckKeep refuses to keep a suspended operator whose role was written more than once. The admin then knows the name from another
+// certificate than the one that the deleted operator got, and cannot keep one without the other. The generation also shows a deletion
+// or a change of the role in between. For any other suspended credential, it returns a warning.
+func (t *Tracker) CheckKeep(c Credential) (warning string, err error) {
+	s := t.index().suspension(c)
+	if s == nil {
+		return "", nil
+	}
+	if kind, name := c.split(); kind == typeOperator {
+		if o := t.newest(catalog.ObjectKey{Kind: catalog.KindOperator, Name: name}); o != nil && o.Version.Generation > 1 {
+			return "", fmt.Errorf("%s cannot be kept, because the deleted operator %s may have renewed it, and would regain access; "+
+				"nothing was changed. To end its earlier certificates and get a new one, run: %s", c, s.Operator, s.Remedy())
+		}
+	}
+	return "; whoever created it, such as the deleted operator " + s.Operator + ", may still hold its key", nil
+}
+
+// IsSuspended reports whether a credential is suspended. It accepts a nil receiver.
+func (t *Tracker) IsSuspended(c Credential) bool { return t != nil && t.index().suspension(c) != nil }
 
 // Removal returns the command that deletes the credential.
 func (s *Suspension) Removal() string {

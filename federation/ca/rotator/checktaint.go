@@ -128,8 +128,8 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 		p := feature.Problem{Severity: feature.Error, Code: codeCredentialSuspended, Subject: string(s.Credential),
 			Expected: "only current operators create credentials",
 			Found:    "it is refused, because " + s.Cause(),
-			Action: fmt.Sprintf("check whether the credential is yours, with federator audit in region %s, and if so run federator ca keep %s. "+
-				"Only if it is not, run %s", s.Region, s.Credential, s.Removal()),
+			Action: fmt.Sprintf("check whether the credential is yours, with federator audit in region %s, and if so run %s. "+
+				"Only if it is not, run %s", s.Region, s.Remedy(), s.Removal()),
 			Affects: feature.OfRegion(s.Region)}
 		if s.IsReplica() {
 			p.Code, p.Found = codeReplicaUnapproved, "it is a member with all the permissions of a replica, although "+s.Cause()
