@@ -77,7 +77,7 @@ func (v *View) checkReach() []feature.Problem {
 			p.Found += v.failingProbes(r.Name)
 			p.Action += v.locateAdvice(r)
 		case catalog.Out:
-			p.Action += v.locateAdvice(r) + removalAdvice(r)
+			p.Action += v.locateAdvice(r) + v.removalAdvice(r)
 		}
 		if v.awaitsStream(r) {
 			p.Expected = "heartbeats and a replication stream"
@@ -93,11 +93,21 @@ func (v *View) checkReach() []feature.Problem {
 	return out
 }
 
+// isRemoved reports whether this region knows that it was removed from the federation.
+func (v *View) isRemoved() bool {
+	by, _ := v.removedBy()
+	own := v.region(v.Self.Region)
+	return by != "" || own != nil && own.removed() || v.isRevoked()
+}
+
+func (v *View) otherRegions() []*RegionView {
+	return slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() })
+}
+
 // locateAdvice returns the sentence that says how to find some unreachable regions after a restore. A removed region has none,
 // because the others refuse it.
 func (v *View) locateAdvice(lost ...*RegionView) string {
-	by, _ := v.removedBy()
-	if own := v.region(v.Self.Region); by != "" || own != nil && own.removed() || v.isRevoked() {
+	if v.isRemoved() {
 		return ""
 	}
 	contact := v.Self.PeerAddress // of the authority region, unless that is unreachable too
@@ -117,8 +127,12 @@ func (v *View) locateAuthorityAdvice(lost []*RegionView) string {
 	return ""
 }
 
-// removalAdvice returns the sentence that says how to go on without some unreachable regions.
-func removalAdvice(lost ...*RegionView) string {
+// removalAdvice returns the sentence that says how to go on without some unreachable regions. A removed region has none, because
+// the others are not lost, and a takeover would split the federation.
+func (v *View) removalAdvice(lost ...*RegionView) string {
+	if v.isRemoved() {
+		return ""
+	}
 	var commands []string
 	if slices.ContainsFunc(lost, func(r *RegionView) bool { return r.Authority || r.designated }) { // such a region cannot be removed
 		commands = append(commands, "federator ca takeover --key-file RECOVERY-KEY")
@@ -157,9 +171,9 @@ func (v *View) isolatedProblem() feature.Problem {
 			"see when they last answered: federator members",
 		Since: v.isolatedSince(),
 	}
-	others := slices.DeleteFunc(slices.Clone(v.Regions), func(r *RegionView) bool { return r.Own || r.removed() })
+	others := v.otherRegions()
 	if len(others) > 0 && len(others) < minSplit {
-		p.Action += v.locateAdvice(others...) + removalAdvice(others...)
+		p.Action += v.locateAdvice(others...) + v.removalAdvice(others...)
 	} else {
 		p.Action += v.locateAuthorityAdvice(others)
 	}
@@ -240,7 +254,7 @@ func (v *View) checkStreams() []feature.Problem {
 		switch {
 		case r.hasNoData():
 			p.Action = startNewRegion + "check whether it is running and its peer ports are reachable over TCP; " +
-				"see the stream's error: federator status" + removalAdvice(r)
+				"see the stream's error: federator status" + v.removalAdvice(r)
 			p.Code, p.Found = codeRegionUnknown, strings.TrimSuffix("no data has arrived from this region: "+p.Found, ": ")
 		case v.freshness(r) != "fresh":
 			p.Found = strings.TrimPrefix(v.note(r)+": "+p.Found, ": ")

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -337,9 +338,17 @@ func (v *View) checkEpoch() []feature.Problem {
 				"Only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY"})
 	}
 	if v.About.ObjectsSuspect {
+		others := v.otherRegions()
+		found := "it is merging the objects of the other regions"
+		if awaited := slices.DeleteFunc(slices.Clone(others), func(r *RegionView) bool { return r.Link != nil && r.Link.Synced }); len(awaited) > 0 {
+			found = "it is waiting for an answer from " + strings.Join(namesOf(awaited), ", ")
+			if !slices.ContainsFunc(others, func(r *RegionView) bool { return r.Link != nil && !r.Link.LastEvent.IsZero() }) {
+				found += "; no region has answered yet, so the objects of the backup are in effect, and may be outdated"
+			}
+		}
 		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(),
 			Expected: "the same policies, evacuations and operators as in the other regions",
-			Found:    "it has merged the objects of the regions that have answered; until all have, it votes on no drill or rollout",
+			Found:    found + "; until it has merged the objects of all regions, it votes on no drill or rollout",
 			Action:   "check whether all regions are running and reachable: federator status. Remove a region only if it is permanently lost"})
 	}
 	return out

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -79,7 +80,7 @@ func (v *View) checkWrites() []feature.Problem {
 	return slices.Concat(out, v.checkWritesOfDeletedOperators(), v.checkEndsFromWrongClocks())
 }
 
-// checkWritesOfDeletedOperators reports what an operator has written after its deletion. A region that is cut off cannot refuse that.
+// checkWritesOfDeletedOperators reports what an operator has changed after its deletion. A region that is cut off cannot refuse that.
 func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 	deleted := map[string]time.Time{}
 	for _, o := range v.Objects {
@@ -87,21 +88,35 @@ func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 			deleted[o.Name] = time.Unix(0, o.Version.HLC)
 		}
 	}
+	reported := map[string]bool{}
+	report := func(subject, actor, did, region string, written time.Time) {
+		writer, err := identity.ParseIDString(actor)
+		at, isDeleted := deleted[writer.Name]
+		if err != nil || writer.Kind != identity.Operator || !isDeleted || written.Sub(at) <= toleratedSkew || reported[subject] {
+			return
+		}
+		reported[subject] = true
+		out = append(out, feature.Problem{Severity: warning, Code: codeWriteAfterDeletion, Subject: subject, Since: written,
+			Expected: "only current operators make changes",
+			Found: fmt.Sprintf("operator %s %s in region %s, %s after that operator was deleted",
+				writer.Name, did, region, brief.About(written.Sub(at))),
+			Action: fmt.Sprintf("in region %s, review: federator audit --actor %s. Undo the change if you do not want it. "+
+				"If you keep it, this warning ends a day after the change", region, actor)})
+	}
 	for _, o := range v.Objects {
-		written := time.Unix(0, o.Version.HLC)
 		// Credentials are suspended instead, unless a replica of release 0.8 took part.
 		isSuspended := (o.Kind == catalog.KindOperator || o.Kind == token.KindMachine) && v.About.Protocol >= raftprotocol.SignedVersions
-		if o.Deleted || o.Kind == catalog.KindProvenance || isSuspended || v.Now.Sub(written) > warnOfLostWritesFor {
-			continue
+		switch written := time.Unix(0, o.Version.HLC); {
+		case o.Kind == catalog.KindProvenance || v.Now.Sub(written) > warnOfLostWritesFor:
+		case o.Deleted:
+			report(o.ObjectKey.String(), o.Actor, "deleted it", o.Version.Region, written)
+		case !isSuspended:
+			report(o.ObjectKey.String(), o.Actor, "wrote it", o.Version.Region, written)
 		}
-		writer, err := identity.ParseIDString(o.Actor)
-		if at, ok := deleted[writer.Name]; ok && err == nil && writer.Kind == identity.Operator && written.Sub(at) > toleratedSkew {
-			out = append(out, feature.Problem{Severity: warning, Code: codeWriteAfterDeletion, Subject: o.ObjectKey.String(), Since: written,
-				Expected: "only current operators write objects",
-				Found: fmt.Sprintf("operator %s wrote it in region %s, %s after that operator was deleted",
-					writer.Name, o.Version.Region, brief.About(written.Sub(at))),
-				Action: fmt.Sprintf("delete the object, or write it again if you want it; in region %s, review: federator audit --actor %s",
-					o.Version.Region, o.Actor)})
+	}
+	for _, e := range slices.Backward(v.Audit) { // applied services are not objects, so only their region knows who changed them
+		if v.Now.Sub(e.Time) <= warnOfLostWritesFor && strings.HasPrefix(e.Detail, "apply-services:") {
+			report(e.Target, e.Actor, "changed its applied services", v.Self.Region, e.Time)
 		}
 	}
 	return out

@@ -112,6 +112,8 @@ func (v *View) regionStatus(r *RegionView) *pb.RegionStatus {
 	}
 	if r.removed() {
 		out.Reach = "removed" // it gets no heartbeats, so failure detection has no result
+	} else if !r.Own && r.Reach == catalog.Reachable && (v.Conditions.Isolated || r.hasNoData() && r.lastContact.IsZero()) {
+		out.Reach = catalog.Silent.String() // failure detection has no result either for a region whose replicas are unknown
 	}
 	_, out.Evacuated = v.Conditions.Evacuations[r.Name]
 	if t := v.Conditions.Topology; t != nil {

@@ -53,7 +53,8 @@ type View struct {
 	RegionTrust    map[string]catalog.RegionTrust // of the regions whose state is known
 	UnsignedCopies []catalog.Copy
 
-	// Sources, Panics and Traffic are collected for check only.
+	// Audit, Sources, Panics and Traffic are collected for check only.
+	Audit   []state.AuditEntry
 	Sources []Source
 	Panics  []Panic
 	Traffic map[health.Destination]health.Traffic

@@ -2,12 +2,14 @@ package operator
 
 import (
 	"context"
+	"time"
+
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/replica/xdsclients"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/replica/diagnose"
 	"github.com/federator/federator/replica/policycheck"
@@ -67,6 +69,7 @@ func (s *Server) CheckLocal() *pb.CheckResponse {
 func (s *Server) checkSnapshot(ports *policycheck.Ports) *diagnose.View {
 	v := s.snapshot()
 	s.Facts.AddForCheck(v)
+	s.Raft.Read(func(st *state.State) { v.Audit = st.Audit(0) })
 	policies := &policycheck.Snapshot{
 		Refusals:        v.Refusals,
 		Policies:        s.Catalog.ClusterPolicies(),

@@ -42,6 +42,10 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 	for _, s := range facts.Services {
 		exported[s.Name.String()] = true
 	}
+	// The services of a region are unknown while its data is missing. That data always lists replicas.
+	knowsAllServices := feature.MayWrite(facts.About) && !slices.ContainsFunc(facts.Members, func(region string) bool {
+		return !slices.ContainsFunc(facts.Replicas, func(r *catalog.Replica) bool { return r.Region == region })
+	})
 	out := append(checkFailoverRegions(facts), checkInheritance(facts.Conditions)...)
 	for _, o := range facts.Living(catalog.KindPolicy) {
 		var p catalog.Policy
@@ -60,7 +64,7 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 				Action:   "correct the region names in the policy, unless these regions will join soon",
 				Affects:  feature.OfServiceNamed(o.Name)})
 		}
-		if !exported[o.Name] {
+		if knowsAllServices && !exported[o.Name] {
 			out = append(out, feature.Problem{Severity: feature.Info, Code: codePolicyUnused, Subject: "policy " + o.Name,
 				Expected: "a service with this name",
 				Found:    "no cluster exports such a service",
