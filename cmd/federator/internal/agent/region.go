@@ -3,6 +3,8 @@ package agent
 import (
 	"context"
 	"encoding/json"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,9 +13,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/regionpb"
 	"github.com/federator/federator/internal/brief"
@@ -66,8 +70,8 @@ func (a *app) regionRemoveCmd() *cobra.Command {
 		})
 	cmd.Long = `Permanently remove a region from the federation. To return, it must join again.
 
-The command first warns of what goes with the region: its applied services, and the writes that
-no other region has received.
+The command first warns of what goes with the region: its applied services, the operator
+certificates that it has issued, and the writes that no other region has received.
 
 A majority of the other regions must approve. A region approves automatically while it
 cannot reach REGION, or for one hour after an admin runs this command there with --force.
@@ -80,7 +84,11 @@ The root is then replaced, so that workloads refuse the region's certificates wi
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
 		err := a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 			loss, err := regionpb.NewRecoveryClient(conn).DescribeLoss(ctx, &regionpb.DescribeLossRequest{Region: args[0]})
-			for _, warning := range lossWarnings(args[0], loss, err) {
+			var applied []string
+			if loss.GetAppliedServices() > 0 {
+				applied = appliedServices(ctx, pb.NewOperatorClient(conn), args[0])
+			}
+			for _, warning := range lossWarnings(args[0], loss, applied, err) {
 				a.Progress("warning: " + warning)
 			}
 			return nil
@@ -93,16 +101,36 @@ The root is then replaced, so that workloads refuse the region's certificates wi
 	return cmd
 }
 
+// appliedServices names the services that were applied in a region. It ignores errors, because the warning has their number anyway.
+func appliedServices(ctx context.Context, agent pb.OperatorClient, region string) (names []string) {
+	isApplied := func(b *pb.BackendSummary) bool { return b.GetRegion() == region && b.GetSource() == catalog.SourceAPI }
+	_ = pages.Each(ctx, &pb.ServicesRequest{Region: region}, agent.Services, func(page *pb.ServicesResponse, _ bool) error {
+		for _, s := range page.GetServices() {
+			if slices.ContainsFunc(s.GetBackends(), isApplied) {
+				names = append(names, s.GetName())
+			}
+		}
+		return nil
+	})
+	return names
+}
+
 // lossWarnings says what the deletion of a region discards. err is that of the question, which release 0.8 does not know.
-func lossWarnings(region string, loss *regionpb.DescribeLossResponse, err error) (warnings []string) {
-	if err != nil && status.Code(err) != codes.NotFound { // the deletion itself deals with an unknown name
-		return []string{"cannot tell whether region " + region + " has writes that no other region has: " + status.Convert(err).Message()}
+func lossWarnings(region string, loss *regionpb.DescribeLossResponse, applied []string, err error) []string {
+	if status.Code(err) == codes.NotFound { // the deletion itself deals with an unknown name
+		return nil
+	}
+	warnings := []string{"the operator certificates that region " + region + " has issued stop working; " +
+		"to replace one, run in another region: federator operator create NAME --role ROLE"}
+	if err != nil {
+		return append(warnings, "cannot tell whether region "+region+" has writes that no other region has: "+status.Convert(err).Message())
 	}
 	if names := loss.GetObjects(); len(names) > 0 {
 		warnings = append(warnings, "no other region stores the last write of these objects, which is discarded: "+brief.List(names, 50))
 	}
 	if n := int(loss.GetAppliedServices()); n > 0 {
-		warnings = append(warnings, "region "+region+" is deleted with its "+brief.Count(n, "applied service"))
+		warnings = append(warnings, strings.TrimSuffix("region "+region+" is deleted with its "+brief.Count(n, "applied service")+": "+
+			brief.List(applied, 20), ": "))
 	}
 	if loss.GetStale() {
 		since := "the connected replica started"
