@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -50,8 +49,7 @@ func (r *Replica) backupHead(recipients []string) ([]byte, error) {
 	if err != nil {
 		head.WhyNoKeys = err.Error()
 	}
-	line, err := json.Marshal(head)
-	return append(line, '\n'), err
+	return head.line()
 }
 
 var errNoRecoveryRecipient = errors.New("this replica does not know the recovery key's recipient, " +

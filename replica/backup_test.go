@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/federator/federator/catalog"
@@ -103,5 +104,34 @@ func TestBackupShowsNoObjectWithoutAKey(t *testing.T) {
 				t.Errorf("%s: expected an error", what)
 			}
 		}
+	})
+}
+
+func TestBackupWithADamagedHeaderIsRefused(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testbed) {
+		a := startFirstReplica(t, "us-west", "a", noServices)
+		await.True(t, waitTimeout, "the CA", func() bool { return a.keystore.HoldsCA() && a.recoveryRecipient() != "" })
+		key, place := must.Get(identity.NewSealKey()), newPlace(t, "us-west", "b")
+		backup := must.Get(os.ReadFile(a.backup(t, key.Recipient())))
+		line, rest, _ := bytes.Cut(backup, []byte("\n"))
+		for i := range len(line) + 1 {
+			damaged := slices.Clone(backup)
+			damaged[i] ^= 1 << (i % 8)
+			_, _, verifyErr := VerifyBackup(bytes.NewReader(damaged), "")
+			_, openErr := OpenBackup(bytes.NewReader(damaged), key.Secret())
+			_, restoreErr := Restore(RestoreOptions{Place: place, Archive: bytes.NewReader(damaged), Key: key.Secret()})
+			for _, err := range []error{verifyErr, openErr, restoreErr} {
+				if err == nil || !strings.Contains(err.Error(), "the backup is damaged") {
+					t.Fatalf("byte %d of %d: expected that the backup is damaged, found %v", i, len(line), err)
+				}
+			}
+		}
+
+		// Release 0.8 reads and writes the header as plain JSON, without the checksum.
+		var head backupHeader
+		must.OK(t, json.Unmarshal(line, &head))
+		_, _, err := VerifyBackup(bytes.NewReader(slices.Concat(must.Get(json.Marshal(head)), []byte("\n"), rest)), key.Secret())
+		must.OK(t, err)
 	})
 }

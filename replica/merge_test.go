@@ -21,7 +21,7 @@ func (f *simFederation) editBackup(region *simRegion, edit func(*backupHeader)) 
 	var head backupHeader
 	must.OK(f.t, json.Unmarshal(line, &head))
 	edit(&head)
-	must.OK(f.t, os.WriteFile(region.backup.path, append(append(must.Get(json.Marshal(head)), '\n'), rest...), 0o600))
+	must.OK(f.t, os.WriteFile(region.backup.path, append(must.Get(head.line()), rest...), 0o600))
 }
 
 // requirePolicies requires that the named policies are in effect at some replicas, or are not.

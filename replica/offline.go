@@ -2,8 +2,10 @@ package replica
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -208,11 +210,36 @@ func reportRunning(ctx context.Context, dir datadir.Dir, head backupHeader, repo
 	}
 }
 
+// checksumField begins the header's line. Its value is the SHA-256 of the rest of the line. Release 0.8 and earlier ignore it, and do
+// not write it.
+const checksumField = `{"sha256":"`
+
+// line encodes the header with its checksum.
+func (h *backupHeader) line() ([]byte, error) {
+	encoded, err := json.Marshal(h)
+	if err != nil {
+		return nil, err
+	}
+	rest := fmt.Appendf(nil, "\",%s\n", encoded[1:])
+	return fmt.Appendf(nil, "%s%x%s", checksumField, sha256.Sum256(rest), rest), nil
+}
+
+// failsChecksum reports whether a header's line is damaged. It has a checksum if either the field's name or its value is intact.
+func failsChecksum(line []byte) bool {
+	name, rest := len(checksumField), len(checksumField)+2*sha256.Size
+	hasName := bytes.HasPrefix(line, []byte(checksumField))
+	hasValue := len(line) > rest && string(line[name:rest]) == fmt.Sprintf("%x", sha256.Sum256(line[rest:]))
+	return hasName != hasValue
+}
+
 func readBackupHeader(archive *bufio.Reader) (backupHeader, error) {
 	var head backupHeader
 	line, err := readLine(archive, maxBackupHeader)
 	if err != nil {
 		return head, fmt.Errorf("backup: %w", err)
+	}
+	if failsChecksum(line) {
+		return head, errors.New("the backup is damaged: its header does not match its checksum")
 	}
 	if err := json.Unmarshal(line, &head); err != nil || head.Region == "" {
 		return head, errors.New("backup: expected a file that federator backup wrote; this file has no backup header")
@@ -233,8 +260,12 @@ func readLine(r *bufio.Reader, limit int) ([]byte, error) {
 			return nil, fmt.Errorf("the first line is longer than %d bytes", limit)
 		case err == nil:
 			return line, nil
+		case errors.Is(err, io.EOF) && len(line) == 0:
+			return nil, errors.New("the file is empty")
+		case errors.Is(err, io.EOF):
+			return nil, errors.New("the file is cut short, or is not a backup")
 		case !errors.Is(err, bufio.ErrBufferFull):
-			return nil, fmt.Errorf("cut short: %w", err)
+			return nil, err
 		}
 	}
 }
@@ -255,7 +286,7 @@ func (o *RestoreOptions) restoreState(dir datadir.Dir, replica catalog.Replica, 
 		RaftID:           replica.RaftID(),
 		Replica:          &replica,
 		MayLackDeletions: head.mayLackDeletions(o.Now()),
-		Note:             offlineAuditEntry("restore", replica),
+		Note:             offlineAuditEntry(state.ActionRestore, replica),
 	})
 	if err != nil {
 		return err

@@ -96,6 +96,9 @@ type OfflineOptions struct {
 	Note AuditEntry
 }
 
+// ActionRestore is the action of the audit entry that records a restore.
+const ActionRestore = "restore"
+
 // Restore fills an empty data directory from a backup. The replica becomes the region's only
 // member, and all other replicas must join again. Tokens and leases are dropped, and the
 // region publishes nothing until [SetEpoch].

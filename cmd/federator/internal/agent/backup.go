@@ -109,9 +109,6 @@ func (a *app) verifyBackup(path, keyFile string) error {
 	if err != nil {
 		return err
 	}
-	if keyFile != "" && key == "" {
-		return fmt.Errorf("%s is empty; expected the recovery key", keyFile)
-	}
 	backup, err := a.Open(path)
 	if err != nil {
 		return err

@@ -71,5 +71,8 @@ func (a *App) ReadKey(path string) (string, error) {
 	text := string(textfile.Decode(b))
 	lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' || c == '\r' })
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") })
+	if err == nil && len(lines) == 0 {
+		err = fmt.Errorf("%s has no secret key; expected a line that begins with AGE-SECRET-KEY-1", path)
+	}
 	return strings.Join(lines, "\n"), err
 }

@@ -128,10 +128,17 @@ func (c commands) callBackup(ctx context.Context, path, keyFile string, use func
 	if err == nil {
 		err = use(ctx, backupClient{stored: stored})
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %s", path, status.Convert(err).Message())
+	if err == nil {
+		return nil
 	}
-	return nil
+	message := status.Convert(err).Message()
+	if strings.Contains(message, "with: federator get ") { // it ends with a command, which must read the backup too
+		message += " --from-backup " + output.ShellQuote(path)
+		if keyFile != "" {
+			message += " --key-file " + output.ShellQuote(keyFile)
+		}
+	}
+	return fmt.Errorf("%s: %s", path, message)
 }
 
 // toGet parses the arguments of get, which may also be "all" or several kinds separated by commas.

@@ -55,7 +55,12 @@ func TestGetFromBackup(t *testing.T) {
 	}
 	a.succeeds(noStdin, "get staticservice shop/db -o text"+backup+withKey, "CLUSTER", "west-1")
 
-	a.fails(noStdin, "get policy shop/deleted"+backup+withKey, "does not exist")
+	a.fails(noStdin, "get policy shop/deleted"+backup+withKey, "does not exist", "federator get resolutionpolicies"+backup+withKey)
+	a.fails(noStdin, "get"+backup+" --key-file "+write(""), "has no secret key")
+	a.fails(noStdin, "get"+backup+" --key-file "+write("# public key: "+key.Recipient()+"\n"), "has no secret key")
+	a.fails(noStdin, "get --from-backup "+write(""), "the file is empty")
+	a.fails(noStdin, "get --from-backup "+write(`{"format":2`), "cut short")
+	a.fails(noStdin, "get --from-backup .", "backup: read .: is a directory")
 	a.fails(noStdin, "get"+backup, "the backup is encrypted; pass --key-file")
 	a.fails(noStdin, "get"+backup+" --key-file "+write(must.Get(identity.NewSealKey()).Secret()), "pass --key-file with the recovery key")
 	a.fails(noStdin, "get"+from(2, sealed.Bytes()[:500])+withKey, "damaged or incomplete")
