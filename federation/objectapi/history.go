@@ -79,6 +79,15 @@ func (s *Store) versions(key catalog.ObjectKey) (all []*catalog.Object) {
 // noHistory returns the error for an object of which no version is stored.
 func (o *Service) noHistory(k *kinds.Kind, id ID) error {
 	all, name := o.everything(k, true), id.Name
+	serviceName, _ := catalog.ParseServiceName(name) // no service has an invalid name
+	if service := o.Store().Catalog.Service(serviceName); k.PerCluster && service != nil {
+		for _, b := range service.Backends {
+			if b.Region != o.Store().Self.Region && b.Set.Source == catalog.SourceAPI {
+				return apierror.Unmet("NO_HISTORY", "%s has no history in cluster %s; region %s has applied it, so run the command there "+
+					"with --cluster %s", k.Ref(name), id.Cluster, b.Region, b.Set.Cluster)
+			}
+		}
+	}
 	i := slices.IndexFunc(all, func(l Listed) bool { return l.Name == name })
 	switch {
 	case i < 0 || k.PerCluster:

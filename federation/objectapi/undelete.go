@@ -23,6 +23,9 @@ const (
 	maxNamed = 3
 	// unknownPhase is the status with which a Rollout is stored without being started.
 	unknownPhase = "Unknown"
+	// afterRestore is the advice for a region that has lost the part of its services' history that is newer than its backup.
+	afterRestore = "static services that were deleted after the backup do not come back with undelete; apply their last version " +
+		"from \"federator history staticservice NAME\" or \"federator get staticservice NAME --from-backup FILE\""
 )
 
 // deletion is what one command has deleted.
@@ -104,14 +107,11 @@ func (o *Service) Undelete(ctx context.Context, r *kindspb.UndeleteRequest) (*ki
 	}
 	all := o.deletions(nil)
 	at := slices.IndexFunc(all, func(d deletion) bool {
-		return r.GetId() == "" || slices.ContainsFunc(d, func(d state.Deleted) bool { return idOf(d) == r.GetId() })
+		return slices.ContainsFunc(d, func(d state.Deleted) bool { return idOf(d) == r.GetId() })
 	})
-	switch {
-	case at < 0 && r.GetId() == "":
-		return nil, apierror.Unmet("NO_HISTORY", "the history of region %s has no deletion by an operator", s.Self.Region)
-	case at < 0:
-		return nil, apierror.Unmet("NO_HISTORY", "the history of region %s has no deletion %.40q; run the command in the region "+
-			"that made the deletion, or list the known ones with: federator undelete --list", s.Self.Region, r.GetId())
+	if at < 0 {
+		return nil, apierror.Unmet("NO_HISTORY", "the history of region %s has no deletion %.40q; list the known ones with: federator undelete\n"+
+			"if another region made it, run the command there\nif this region made it and was restored since, %s", s.Self.Region, r.GetId(), afterRestore)
 	}
 	undone := o.describe(all[at])
 	request, skipped, err := o.undoing(all[at], r)
@@ -137,7 +137,30 @@ func (o *Service) Undelete(ctx context.Context, r *kindspb.UndeleteRequest) (*ki
 		}
 	}
 	response.Changes, response.Undone = append(response.Changes, skipped...), undone
+	if warning := o.missingServices(all[at]); warning != "" {
+		last := response.Changes[len(response.Changes)-1] // every object of the deletion has an entry
+		last.Warnings = append(last.Warnings, warning)
+	}
 	return response, nil
+}
+
+// missingServices returns a warning if the command may have deleted static services of which this region has no record.
+func (o *Service) missingServices(d deletion) (warning string) {
+	s := o.Store()
+	if region := d[0].Tombstone.Version.Region; region != s.Self.Region {
+		return "if the same command deleted static services, they come back only if you run this undelete in region " + region + " too"
+	}
+	if slices.ContainsFunc(d, func(d state.Deleted) bool { return d.Tombstone.Kind == state.KindService }) {
+		return ""
+	}
+	s.Raft.Read(func(st *state.State) {
+		for _, entry := range st.Audit(0) {
+			if entry.Action == state.ActionRestore && entry.Time.UnixNano() > d[0].At {
+				warning = "this region was restored after the deletion, so " + afterRestore
+			}
+		}
+	})
+	return warning
 }
 
 // undoing returns the request that undoes a deletion, and the objects that it leaves out.
@@ -156,8 +179,13 @@ func (o *Service) undoing(d deletion, r *kindspb.UndeleteRequest) (_ *kindspb.Ch
 			})
 		}
 		elsewhere := o.Store().Catalog.Object(deleted.Tombstone.ObjectKey) // the region may not have adopted it yet
-		if deleted.WrittenSince || elsewhere != nil && !elsewhere.Deleted && elsewhere.Version.Compare(deleted.Newest) > 0 {
-			skip("it was written again after the deletion")
+		exists := deleted.Exists || elsewhere != nil && !elsewhere.Deleted && elsewhere.Version.Compare(deleted.Newest) > 0
+		if exists {
+			skip("it exists again")
+			continue
+		}
+		if deleted.WrittenSince {
+			skip("it was written and deleted again since; undo that deletion instead")
 			continue
 		}
 		if r.GetLimit() > 0 && len(request.Objects) == int(r.GetLimit()) {

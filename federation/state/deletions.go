@@ -19,8 +19,8 @@ type Deleted struct {
 	Removed Overwritten
 	// Newest is the newest version that the region has.
 	Newest catalog.ObjectVersion
-	// WrittenSince is true if the name was used again afterwards.
-	WrittenSince bool
+	// WrittenSince is true if the name was used again afterwards, and Exists if it still is.
+	WrittenSince, Exists bool
 	// At is the time of the command, in Unix nanoseconds.
 	At int64
 }
@@ -69,8 +69,8 @@ func (s *State) deletionsOf(key catalog.ObjectKey) (all []Deleted) {
 			continue
 		}
 		d := Deleted{Tombstone: tombstone, Newest: newest.Version, At: tombstone.Version.HLC}
-		d.WrittenSince = !newest.Deleted || newest.Version.Generation > tombstone.Version.Generation ||
-			key.Kind == KindService && s.Set(setKeyOf(key)) != nil // another source has the service by now
+		d.Exists = !newest.Deleted || key.Kind == KindService && s.Set(setKeyOf(key)) != nil // another source may have the service by now
+		d.WrittenSince = d.Exists || newest.Version.Generation > tombstone.Version.Generation
 		for _, v := range versions[:i] {
 			if v.Object.Version.Generation+1 == tombstone.Version.Generation && !v.Object.Deleted {
 				d.Removed = v

@@ -1394,7 +1394,7 @@ func (x *Deletion) GetNames() []string {
 
 type UndeleteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty means the newest deletion.
+	// As in Deletion. It is required.
 	Id     string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	DryRun bool   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// As in ChangeRequest. It also skips the objects whose last version the region lacks.

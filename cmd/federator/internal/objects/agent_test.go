@@ -64,7 +64,7 @@ func newAgent(t *testing.T, registry kinds.Registry) *agent {
 		Name: "a", Region: "us-west", Cluster: "west-1", DiskID: "disk", PeerAddress: "127.0.0.1:7443", GossipAddress: "127.0.0.1:7946",
 		Recipient: "age1a", PublicKey: []byte("key"), MinProtocol: state.MinProtocol, MaxProtocol: state.Protocol,
 	}
-	a.openRaft(self)
+	a.openRaft(self, t.TempDir(), true)
 	var err error
 	a.root, err = identity.NewRoot(domain, time.Now())
 	must.OK(t, err)
@@ -87,15 +87,16 @@ func newAgent(t *testing.T, registry kinds.Registry) *agent {
 	return a
 }
 
-func (a *agent) openRaft(self catalog.Replica) {
+func (a *agent) openRaft(self catalog.Replica, dir string, bootstrap bool) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(a.t, err)
-	a.node, err = state.Open(state.Options{
-		Dir: a.t.TempDir(), RaftID: self.RaftID(), Stream: raftStream{l}, Bootstrap: true, Timing: state.Timing{Heartbeat: 50 * time.Millisecond},
+	node, err := state.Open(state.Options{
+		Dir: dir, RaftID: self.RaftID(), Stream: raftStream{l}, Bootstrap: bootstrap, Timing: state.Timing{Heartbeat: 50 * time.Millisecond},
 		AddressOf: func(string) (string, bool) { return l.Addr().String(), true },
 	})
 	must.OK(a.t, err)
-	a.t.Cleanup(func() { must.OK(a.t, a.node.Shutdown()) })
+	a.node = node
+	a.t.Cleanup(func() { must.OK(a.t, node.Shutdown()) })
 	await.True(a.t, time.Minute, "a leader", a.node.IsLeader)
 }
 

@@ -92,3 +92,15 @@ func TestHistoryPrintsEveryKindAsGetDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestHistoryPointsToTheRegionOfAService(t *testing.T) {
+	a := newAgent(t, builtin.Kinds())
+	cart := catalog.ServiceName{Namespace: "shop", Name: "cart"}
+	set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "eu-1", Service: cart}, Source: catalog.SourceAPI}
+	must.OK(t, a.server.Catalog.Reset(catalog.Snapshot{
+		Region: "eu-central", Version: catalog.Version{Epoch: 1}, Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: "eu-1"}}, {Set: set}},
+	}, time.Now()))
+	a.proposeAs("test", &state.RegisterRegion{Region: "eu-central", Clusters: []string{"eu-1"}, Founder: "f"})
+	a.fails(noStdin, "history staticservice shop/cart", "region eu-central", "--cluster eu-1")
+	a.fails(noStdin, "history staticservice shop/nope", "does not exist")
+}

@@ -15,28 +15,23 @@ import (
 )
 
 func (c commands) undeleteCmd() *cobra.Command {
-	var list bool
 	request := &kindspb.UndeleteRequest{}
 	cmd := &cobra.Command{
 		Use:   "undelete [ID]",
 		Short: "Bring back everything that one delete or --prune has deleted",
 		Long: `Bring back the objects and static services that one "federator delete" or "federator apply --prune"
 has deleted, as one change and with the checks of apply. Those commands print the ID. Without an ID,
-undo the latest deletion by any operator in any region. Deletions are kept for 400 days.
+list the latest deletions, and change nothing. Deletions are kept for 400 days.
 
-An object that was written again since is skipped. Operators, tokens and ACME keys never come back,
+An object that exists again is skipped. Operators, tokens and ACME keys never come back,
 and a Rollout does not start again. Static services come back only in their own region.`,
-		Example: "  federator undelete --dry-run\n  federator undelete --list\n  federator undelete dp3k1x0f9zqo",
+		Example: "  federator undelete\n  federator undelete dp3k1x0f9zqo --dry-run\n  federator undelete dp3k1x0f9zqo",
 		Args:    usage.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch {
-			case len(args) > 0 && (list || args[0] == ""): // an empty shell variable must not select the latest deletion
-				return usage.Errorf("expected either --list or the ID of a deletion")
-			case list:
+			if len(args) == 0 {
 				return c.listDeletions(cmd.Context(), cmp.Or(request.GetLimit(), 20))
-			case len(args) > 0:
-				request.Id = args[0]
 			}
+			request.Id = args[0]
 			var response *kindspb.ChangeResponse
 			if err := c.call(cmd.Context(), func(ctx context.Context, agent kindspb.ObjectsClient) (err error) {
 				response, err = agent.Undelete(ctx, request)
@@ -48,10 +43,9 @@ and a Rollout does not start again. Static services come back only in their own 
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&list, "list", false, "list the latest deletions, and change nothing")
 	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks and show a diff, but change nothing")
 	flags.BoolVar(&request.Force, "force", false, "override safety checks as apply does, and skip objects that the region's history lacks")
-	flags.Uint32Var(&request.Limit, "limit", 0, "bring back at most this many objects; with --list, show this many deletions instead of 20")
+	flags.Uint32Var(&request.Limit, "limit", 0, "bring back at most this many objects; without an ID, list this many deletions instead of 20")
 	return cmd
 }
 
@@ -86,7 +80,7 @@ func (c commands) listDeletions(ctx context.Context, limit uint32) error {
 	case c.MachineReadable():
 		return c.PrintData(map[string]any{"deletions": reports})
 	case len(reports) == 0:
-		_, err := fmt.Fprintln(c.Err, "No deletions found.")
+		_, err := fmt.Fprintln(c.Err, "No deletions found. "+servicesNote)
 		return err
 	}
 	p := output.NewPrinter(c.Out)
@@ -97,8 +91,14 @@ func (c commands) listDeletions(ctx context.Context, limit uint32) error {
 		}
 		p.Row(r.ID, r.Deleted, r.Region, r.Actor, fmt.Sprintf("%d of %d", r.StillDeleted, r.Objects), strings.Join(r.FirstNames, ", "))
 	}
-	return p.End()
+	if err := p.End(); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(c.Err, servicesNote+"\nNothing was changed. To undo a deletion, run: federator undelete ID")
+	return err
 }
+
+const servicesNote = "Static services are listed only in the region that deleted them."
 
 // undoCommand returns the command line that undoes a deletion, at the agent that cmd has called.
 func undoCommand(cmd *cobra.Command, id string) string {

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/replica/builtin"
 	"github.com/federator/federator/test/support/must"
 )
@@ -29,9 +31,11 @@ func undoOf(t *testing.T, out string) string {
 
 func (a *agent) deletions() []deletionReport {
 	var got struct{ Deletions []deletionReport }
-	must.OK(a.t, json.Unmarshal([]byte(a.succeeds(noStdin, "undelete --list -o json")), &got))
+	must.OK(a.t, json.Unmarshal([]byte(a.succeeds(noStdin, "undelete -o json")), &got))
 	return got.Deletions
 }
+
+func (a *agent) undoOfLatest() string { return "undelete " + a.deletions()[0].ID }
 
 func (a *agent) proposeAs(actor string, cmd state.Command) {
 	a.t.Helper()
@@ -41,7 +45,6 @@ func (a *agent) proposeAs(actor string, cmd state.Command) {
 
 func TestUndeleteBringsBackEveryKindAsOneChange(t *testing.T) {
 	a := newAgent(t, builtin.Kinds())
-	a.fails(noStdin, "undelete", "has no deletion")
 	a.succeeds(everyKind(a), "apply -f -")
 	a.store("rollout", "shop/web", map[string]string{"service": "web", "to": "web-v2"}) // this agent could not start it
 	want := a.succeeds(noStdin, "get all -o yaml")
@@ -75,12 +78,43 @@ func TestUndeleteUndoesOnlyOneCommand(t *testing.T) {
 	if all := a.deletions(); len(all) != 3 || all[1].Objects != 2 || all[1].StillDeleted != 1 || !strings.Contains(earlier, all[1].ID) {
 		t.Errorf("expected three deletions, with the prune in the middle; found %+v", all)
 	}
-	a.succeeds(noStdin, "undelete", "staticservice/shop/checkout created")
-	a.succeeds(noStdin, "undelete", "staticservice/shop/checkout skipped") // a repetition does not go further back
-	a.succeeds(noStdin, earlier, "shop/c created", "shop/b skipped\n  warning: it was written again")
+	a.succeeds(noStdin, a.undoOfLatest(), "staticservice/shop/checkout created")
+	a.succeeds(noStdin, a.undoOfLatest(), "staticservice/shop/checkout skipped in cluster west-1\n  warning: it exists again")
+	a.succeeds(noStdin, earlier, "shop/c created", "shop/b skipped\n  warning: it exists again")
 	a.succeeds(noStdin, "get policy shop/b -o yaml", "ramp: 9s")
 	a.expectStored("staticservice/shop/checkout", "resolutionpolicy/shop/b", "resolutionpolicy/shop/c", "resolutionpolicy/shop/d")
-	a.fails(noStdin, "undelete nonsense", "undelete --list")
+	a.succeeds(noStdin, "delete policy shop/b")
+	a.succeeds(noStdin, earlier, "shop/b skipped\n  warning: it was written and deleted again")
+}
+
+func TestUndeleteWithoutAnIDChangesNothing(t *testing.T) {
+	a := newAgent(t, builtin.Kinds())
+	a.succeeds(policyOf("shop/a")+policyOf("shop/b"), "apply -f -")
+	a.succeeds(noStdin, "delete policy shop/a")
+	a.succeeds(noStdin, "undelete", "1 of 1", "resolutionpolicy/shop/a")
+	contains(t, "undelete", a.stderr.String(), []string{"federator undelete ID", "only in the region that deleted them"})
+	if _, err := a.server.Objects(a.kinds, func(context.Context, catalog.Role) error { return nil }).Undelete(t.Context(), &kindspb.UndeleteRequest{}); err == nil {
+		t.Error("expected that the API refuses an empty ID")
+	}
+	a.expectStored("resolutionpolicy/shop/b")
+}
+
+// A restored region gets the deletions of objects back from the other regions, but not the history of its services.
+func TestUndeleteAfterARestoreSaysHowToGetServicesBack(t *testing.T) {
+	a := newAgent(t, builtin.Kinds())
+	a.succeeds(policyOf("shop/a"), "apply -f -")
+	undo := undoOf(t, a.succeeds(noStdin, "delete policy shop/a"))
+	if out := a.succeeds(noStdin, undo+" --dry-run"); strings.Contains(out, "static services") {
+		t.Errorf("expected no warning before the restore, found:\n%s", out)
+	}
+	var backup bytes.Buffer
+	must.Get(a.node.Backup(t.Context(), &backup))
+	dir, note := t.TempDir(), state.AuditEntry{Action: state.ActionRestore, Time: time.Now()}
+	must.Get(state.Restore(dir, &backup, state.OfflineOptions{RaftID: a.server.Self.RaftID(), Note: note}))
+	a.openRaft(a.server.Self, dir, false)
+	a.server.Store.Raft = a.node
+	a.succeeds(noStdin, undo+" --dry-run", "shop/a created", "history staticservice", "--from-backup")
+	a.fails(noStdin, "undelete unknown --dry-run", "has no deletion", "history staticservice", "--from-backup")
 }
 
 // One prune can delete more objects than one apply accepts.
@@ -121,8 +155,9 @@ func TestUndeleteOfAnotherRegionsDeletion(t *testing.T) {
 		version("shop/a", 2, now, ""), version("shop/ahead", 2, now+ahead+1, ""),
 		version("shop/stale", 3, now+2, ""), version("shop/unseen", 2, now+3, ""),
 	}})
-	a.fails(noStdin, "undelete", "lacks the last version of resolutionpolicy/shop/stale", "shop/unseen", "eu-central")
-	a.succeeds(noStdin, "undelete --force", "shop/stale skipped", "shop/unseen skipped")
+	a.fails(noStdin, a.undoOfLatest(), "lacks the last version of resolutionpolicy/shop/stale", "shop/unseen", "eu-central")
+	a.succeeds(noStdin, a.undoOfLatest()+" --force", "shop/stale skipped", "shop/unseen skipped",
+		"static services, they come back only if you run this undelete in region eu-central")
 	a.expectStored("resolutionpolicy/shop/a", "resolutionpolicy/shop/ahead")
 }
 
@@ -151,7 +186,7 @@ func TestUndeleteKeepsAConcurrentWrite(t *testing.T) {
 		a.succeeds(checkoutService+policyOf("shop/a"), "apply -f -")
 		a.succeeds(checkoutService+policyOf("shop/a"), "delete -f -")
 		a.server.Proposer = overtakingProposer{a, write}
-		a.fails(noStdin, "undelete", "meanwhile")
+		a.fails(noStdin, a.undoOfLatest(), "meanwhile")
 		a.expectStored(name)
 	}
 }
