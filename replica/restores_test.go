@@ -269,6 +269,8 @@ func (p *restorePlay) restoreSome() {
 		region.backup = choose(p.random.Int(), backups[len(backups)-1], choose(p.random.Int(), backups...))
 		p.held[region] = maps.Clone(p.heldBy[region.backup])
 		p.restore(region, p.random.IntN(3) == 0)
+		// An authority region that has forgotten an epoch issues it again, which looks like a copy that was put back.
+		p.ledger.copyPutBack = p.ledger.copyPutBack || region.number == 1
 		region.moved = true // so that the operator runs "region locate" if check advises it, also at the old address
 		p.wait(choose(p.random.Int(), 0, 0, 2*time.Second, 12*time.Second))
 		p.observe()

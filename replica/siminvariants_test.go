@@ -75,6 +75,7 @@ func (f *simFederation) awaitAgreement() {
 		f.deleteEmptyRegions()
 		f.deleteEmptyClusters()
 		f.finishRollouts()
+		f.applyDisowned()
 		if err = f.followAdvice(); err != nil {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/maintenance"
 	"github.com/federator/federator/federation/objectapi"
+	"github.com/federator/federator/federation/objects"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/replica/operator"
@@ -72,6 +73,19 @@ func (f *simFederation) stopMaintenance(n *simNode) error {
 		}
 		return err
 	})
+}
+
+// applyDisowned does what check advises for a region that went back to a copy without noticing. An apply begins with this step.
+func (f *simFederation) applyDisowned() {
+	for _, n := range f.running() {
+		for _, key := range n.objectReconciler().Snapshot().(objects.Snapshot).Disowned {
+			if n.home.rewinds > 0 && time.Since(f.healed) > 30*time.Second {
+				_, _ = f.command(n, "apply the disowned "+key.String(), func(ctx context.Context, _ *operator.Server) error {
+					return n.store().Adopt(ctx, key)
+				})
+			}
+		}
+	}
 }
 
 // simDeletions has the deletions that every replica has had for a while. The replicas' watchers read it concurrently.

@@ -93,7 +93,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			Code:     codeDisowned,
 			Subject:  "region " + facts.Region,
 			Expected: "the region stores every object that has its signature",
-			Found:    "these objects are in effect, and the region has no record of writing them: " + brief.List(names, maxNamed),
+			Found:    "writes or deletions of these objects are in effect, and the region has no record of writing them: " + brief.List(names, maxNamed),
 			Action: "review them: federator get all. If the region has gone back to older data, apply them again here, and then delete " +
 				"those that you do not want. Only if none of your operators wrote them, its CA key was stolen: " +
 				"federator ca taint intermediate --region " + facts.Region,
