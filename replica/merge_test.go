@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/raftprotocol"
+	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/test/support/must"
 )
@@ -226,5 +227,23 @@ func TestForwardedChangeTakesEffectAtOnce(t *testing.T) {
 				f.t.Fatalf("r3 has %d policies, which is a part of a change", got)
 			}
 		}
+	})
+}
+
+// During an upgrade no write is signed. r3 must still refuse an admin that r1 has revoked, although only r2 can tell it.
+func TestUnsignedRevocationIsForwarded(t *testing.T) {
+	t.Parallel()
+	simulate(t, []int{1, 1, 1}, func(f *simFederation) {
+		must.OK(f.t, f.createAdmin(f.node(1, 1)))
+		f.wait(2 * time.Second)
+		admin := f.node(3, 1).stored(simAdmin)
+		f.crash(f.node(1, 1))
+		revocation := objectAttributedTo("r1", provenance.RevocationKey(admin), "{}")
+		f.propose(f.node(2, 1), &state.MergeObjects{Objects: []catalog.Object{revocation}})
+		f.wait(3 * time.Second)
+		if !f.node(3, 1).provenance.IsRevoked(admin) {
+			f.t.Error("r3 does not know the revocation")
+		}
+		f.ledger.noteUncertain(simAdmin) // the revoking region deletes it later
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
 )
@@ -105,7 +106,8 @@ func (d *Reconciler) mayAdopt(holder string, o, stored *catalog.Object, now time
 	case catalog.Counts:
 		return true
 	case catalog.Unsigned:
-		return d.signerFor(writer) == self && d.takesWordOf(holder, o)
+		// A revocation only takes access away, and must not wait for a writer that is down.
+		return (d.signerFor(writer) == self || provenance.IsRevocation(o.ObjectKey)) && d.takesWordOf(holder, o)
 	}
 	return false
 }
@@ -137,7 +139,7 @@ func (d *Reconciler) mayHaveLostWrites(now time.Time) bool {
 	return about.NeedsEpoch || about.ObjectsSuspect || slices.ContainsFunc(d.Members.Registry(), hasNewEpoch)
 }
 
-// takesWordOf reports whether the region that signs for a writer takes back a version without a signature. A region can be lost in
+// takesWordOf reports whether a version without a signature may be taken from a region that forwards it. A region can be lost in
 // the moment between a write and its signature, and release 0.8 and earlier signed no single versions. The holder gains nothing by a
 // forgery, because it must be a region whose admins could write the object here.
 func (d *Reconciler) takesWordOf(holder string, o *catalog.Object) bool {

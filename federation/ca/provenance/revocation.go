@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -61,6 +62,11 @@ func RevocationKey(credential *catalog.Object) catalog.ObjectKey {
 
 func revocationKey(credential catalog.ObjectKey, grant string) catalog.ObjectKey {
 	return catalog.ObjectKey{Kind: catalog.KindProvenance, Name: "revoked/" + credential.String() + "/" + grant}
+}
+
+// IsRevocation reports whether an object is a revocation.
+func IsRevocation(key catalog.ObjectKey) bool {
+	return key.Kind == catalog.KindProvenance && strings.HasPrefix(key.Name, "revoked/")
 }
 
 // IsRevoked reports whether a role or a machine token was revoked, although the object exists. It accepts a nil receiver.
