@@ -81,8 +81,8 @@ func (f *simFederation) completeLocate(p prescription, text string) prescription
 	p.at = nil
 	if named := restoredRegions.FindStringSubmatch(text); named != nil {
 		for name := range strings.SplitSeq(named[1], " or ") {
-			if region := f.regionNamed(name); region.moved && !region.hasTaintedBackup {
-				p.at = cmp.Or(region.running()...)
+			if region := f.regionNamed(name); region.moved && !region.hasTaintedBackup && (p.at == nil || !p.at.authority.IsOurs()) {
+				p.at = cmp.Or(region.running()...) // the authority region, if it is among them: the others refuse a region that they do not know
 			}
 		}
 		return p
