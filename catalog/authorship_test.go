@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/federator/federator/identity"
 )
 
 // testSigners accept a signature whose key is named after the writer. After a taint, the key is "next" instead. Package authorship
@@ -253,4 +255,20 @@ func TestObjectAcceptanceIsOrderIndependent(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestIsFromOperator(t *testing.T) {
+	for _, c := range []struct {
+		kind  ObjectKind
+		actor string
+		want  bool
+	}{
+		{KindPolicy, "uid:0@west-1", true},
+		{KindPolicy, identity.ReplicaID("test.example", "west", "a").String(), false},
+		{KindSignatureList, "", false},
+	} {
+		if o := (&Object{ObjectKey: ObjectKey{Kind: c.kind}, Actor: c.actor}); o.IsFromOperator() != c.want {
+			t.Errorf("%+v: got the opposite", c)
+		}
+	}
 }

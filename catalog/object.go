@@ -73,7 +73,7 @@ func (o *Object) SameWrite(other *Object) bool {
 // IsFromOperator reports whether a person wrote this version. What a replica has written, it writes again by itself.
 func (o *Object) IsFromOperator() bool {
 	id, err := identity.ParseIDString(o.Actor)
-	return err != nil || id.Kind != identity.Replica
+	return o.Kind != KindSignatureList && (err != nil || id.Kind != identity.Replica) // those lists name no actor
 }
 
 // Signature proves who wrote a version of an object, even if another region forwards it.

@@ -72,6 +72,9 @@ func (b builds) rollForwardAndBack(t *testing.T) {
 			return err
 		})
 	})
+	if problems, err := west[0].Problems(); err != nil || problems["write-lost"] != nil {
+		t.Errorf("expected no lost write, found %v and error %v", problems["write-lost"], err)
+	}
 	w.finish()
 }
 
