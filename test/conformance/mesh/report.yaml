@@ -1,14 +1,14 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2027-01-02T09:55:17Z"
+date: "2027-01-10T04:55:06Z"
 gatewayAPIChannel: standard
-gatewayAPIVersion: v1.6.3
+gatewayAPIVersion: v1.7.1
 implementation:
   contact:
   - https://github.com/federator/federator/issues
   organization: federator
   project: federator
   url: https://github.com/federator/federator
-  version: v0.6.0
+  version: v0.9.0-dev
 kind: ConformanceReport
 mode: default
 profiles:
@@ -16,7 +16,7 @@ profiles:
     result: success
     statistics:
       Failed: 0
-      Passed: 2
+      Passed: 3
       Skipped: 0
   name: MESH-GRPC
   summary: Core tests succeeded.
