@@ -18,7 +18,7 @@ import (
 // BenchmarkRestore loses one of two regions with 40,000 objects, and restores it. It times everything from the start of
 // "federator restore" until the region has merged the objects of the other. The baseline is a restart of the same replica.
 //
-//	go test -tags e2e -run '^$' -bench 'Restore$' -benchtime 3x ./test/performance
+//	go test -tags e2e -run '^$' -bench 'Restore$' -benchtime 1x -count 3 ./test/performance
 func BenchmarkRestore(b *testing.B) {
 	objects := 40_000
 	if testing.Short() {
