@@ -100,8 +100,8 @@ func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 			Expected: "only current operators make changes",
 			Found: fmt.Sprintf("operator %s %s in region %s, %s after that operator was deleted",
 				writer.Name, did, region, brief.About(written.Sub(at))),
-			Action: fmt.Sprintf("in region %s, review: federator audit --actor %s. Undo the change if you do not want it. "+
-				"If you keep it, this warning ends a day after the change", region, actor)})
+			Action: fmt.Sprintf("undo the change if you do not want it. If you keep it, this warning ends a day after the change. "+
+				"In region %s, review: federator audit --actor %s", region, actor)})
 	}
 	for _, o := range v.Objects {
 		// Credentials are suspended instead, unless a replica of release 0.8 took part.
