@@ -3,6 +3,7 @@ package reachability
 import (
 	"cmp"
 	"hash/maphash"
+	"math"
 	"net/netip"
 	"slices"
 
@@ -83,3 +84,6 @@ func (q *queue) next(backends []catalog.Backend, size int) (batch []candidate, z
 func (q *queue) noteFailure(e *catalog.Endpoint) {
 	q.hostFailed[e.Address], q.zoneFailed[e.Zone] = q.sweeps, q.sweeps
 }
+
+// probeNext moves an endpoint to the front.
+func (q *queue) probeNext(endpoint probe.Key) { q.probed[endpoint] = math.MinInt32 / 2 }

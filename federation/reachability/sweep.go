@@ -124,8 +124,13 @@ func (q *sweeper) sweep(ctx context.Context) {
 	}
 	for _, c := range batch {
 		e := c.endpoint()
-		if wasReached[c.key()] && q.findings.states[c.set.SetKey][e.ID].unreached && !q.findings.failing[e.Zone] {
+		found, zoneFails := q.findings.states[c.set.SetKey][e.ID], q.findings.failing[e.Zone]
+		switch {
+		case !zoneFails && wasReached[c.key()] && found.unreached:
 			q.queue.noteFailure(e)
+		case zoneFails && found.Health == catalog.Healthy && (zonesChanged || found.unreached):
+			// It may have answered just before its zone failed, and would get traffic for a whole round.
+			q.queue.probeNext(c.key())
 		}
 	}
 }

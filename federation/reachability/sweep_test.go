@@ -132,28 +132,42 @@ func TestSweepJudgesEachEndpoint(t *testing.T) {
 
 // Probing all 10,000 endpoints takes two minutes once they time out. The region first loses its replicas, and later its machines.
 func TestSweepWithdrawsALargeRegionBeforeItHasProbedEveryEndpoint(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		sets := []*catalog.EndpointSet{sourceSet("db", catalog.TCP, catalog.Healthy)}
-		for i := range 100 {
-			sets = append(sets, sourceSet(fmt.Sprint("s", i), catalog.TCP, slices.Repeat([]catalog.Health{catalog.Healthy}, 100)...))
-		}
-		var down atomic.Bool
-		o := investigateSets(t, func(endpoint string) bool { return endpoint == "db-0" || !down.Load() }, sets...)
-		time.Sleep(30 * time.Second)
-		if got := len(healthyEndpoints(o.catalog)); got != 10_001 {
-			t.Fatalf("all endpoints answer, but only %d are healthy", got)
-		}
-		down.Store(true)
-		time.Sleep(10 * time.Second)
-		if got := len(healthyEndpoints(o.catalog)); got > 1 {
-			t.Errorf("10 s after the machines were lost, %d endpoints are healthy", got)
-		}
-		down.Store(false)
-		time.Sleep(30 * time.Second)
-		if got := len(healthyEndpoints(o.catalog)); got != 10_001 {
-			t.Errorf("30 s after the machines came back, only %d endpoints are healthy", got)
-		}
-	})
+	for _, tt := range []struct {
+		name string
+		// lastAnswers is how many probes of the next sweep pass before the machines are lost.
+		lastAnswers int64
+		within      time.Duration
+	}{
+		{"between two sweeps", 0, 10 * time.Second},
+		{"during a sweep", 19, 15 * time.Second}, // those that answered must fail in two more sweeps
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				sets := []*catalog.EndpointSet{sourceSet("db", catalog.TCP, catalog.Healthy)}
+				for i := range 100 {
+					sets = append(sets, sourceSet(fmt.Sprint("s", i), catalog.TCP, slices.Repeat([]catalog.Health{catalog.Healthy}, 100)...))
+				}
+				var down atomic.Bool
+				var late atomic.Int64
+				answers := func(endpoint string) bool { return endpoint == "db-0" || !down.Load() || late.Add(1) <= tt.lastAnswers }
+				o := investigateSets(t, answers, sets...)
+				time.Sleep(30*time.Second + sweepEvery/2)
+				if got := len(healthyEndpoints(o.catalog)); got != 10_001 {
+					t.Fatalf("all endpoints answer, but only %d are healthy", got)
+				}
+				down.Store(true)
+				time.Sleep(tt.within)
+				if got := len(healthyEndpoints(o.catalog)); got > 1 {
+					t.Errorf("%v after the machines were lost, %d endpoints are healthy", tt.within, got)
+				}
+				down.Store(false)
+				time.Sleep(30 * time.Second)
+				if got := len(healthyEndpoints(o.catalog)); got != 10_001 {
+					t.Errorf("30 s after the machines came back, only %d endpoints are healthy", got)
+				}
+			})
+		})
+	}
 }
 
 // A firewall hides api from this replica, but lets the health checks of db through.
