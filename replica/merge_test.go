@@ -127,7 +127,8 @@ func TestUnsignedWritesAreTakenBack(t *testing.T) {
 			t.Parallel()
 			simulate(t, []int{1, 1, 1}, func(f *simFederation) {
 				for _, n := range []*simNode{f.node(1, 1), f.node(2, 1)} {
-					if key := (catalog.ObjectKey{Kind: catalog.KindRegionTrust, Name: n.home.name}); !c.trusted {
+					if !c.trusted {
+						key := catalog.ObjectKey{Kind: catalog.KindRegionTrust, Name: n.home.name}
 						f.propose(n, &state.PutObject{ObjectKey: key, Spec: []byte(`{"regions":["r1","r2"]}`)})
 					}
 				}

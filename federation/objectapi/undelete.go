@@ -136,7 +136,8 @@ func (o *Service) Undelete(ctx context.Context, r *kindspb.UndeleteRequest) (*ki
 			return nil, err
 		}
 	}
-	response.Changes, response.Undone = append(response.Changes, skipped...), undone
+	response.Changes = append(response.Changes, skipped...)
+	response.Undone = undone
 	if warning := o.missingServices(all[at]); warning != "" {
 		last := response.Changes[len(response.Changes)-1] // every object of the deletion has an entry
 		last.Warnings = append(last.Warnings, warning)
@@ -172,7 +173,8 @@ func (o *Service) undoing(d deletion, r *kindspb.UndeleteRequest) (_ *kindspb.Ch
 	})
 	var lacking []string
 	for _, deleted := range d {
-		object, removed := o.objectOf(deleted.Tombstone.ObjectKey), &deleted.Removed.Object
+		object := o.objectOf(deleted.Tombstone.ObjectKey)
+		removed := &deleted.Removed.Object
 		skip := func(why string) {
 			skipped = append(skipped, &kindspb.Change{
 				Kind: object.Kind.Name, Name: object.Name, Cluster: object.Cluster, Action: "skipped", Warnings: []string{why},

@@ -132,7 +132,8 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 				"Only if it is not, run %s", s.Region, s.Remedy(), s.Removal()),
 			Affects: feature.OfRegion(s.Region)}
 		if s.IsReplica() {
-			p.Code, p.Found = codeReplicaUnapproved, "it is a member with all the permissions of a replica, although "+s.Cause()
+			p.Code = codeReplicaUnapproved
+			p.Found = "it is a member with all the permissions of a replica, although " + s.Cause()
 		}
 		out = append(out, p)
 	}

@@ -171,7 +171,8 @@ func (c commands) printRevision(o kinds.Object, versions []*kindspb.Version, r r
 	case len(v.GetObject().GetSpec()) == 0:
 		return fmt.Errorf("revision %d of %s cannot be written as a document", r.generation, o)
 	}
-	o.Cluster, o.Spec = v.GetObject().GetCluster(), v.GetObject().GetSpec()
+	o.Cluster = v.GetObject().GetCluster()
+	o.Spec = v.GetObject().GetSpec()
 	exported, err := o.Exported(v.GetObject().GetRevision().GetWritten().AsTime(), "")
 	if err != nil {
 		return err

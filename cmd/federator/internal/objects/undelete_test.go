@@ -93,7 +93,8 @@ func TestUndeleteWithoutAnIDChangesNothing(t *testing.T) {
 	a.succeeds(noStdin, "delete policy shop/a")
 	a.succeeds(noStdin, "undelete", "1 of 1", "resolutionpolicy/shop/a")
 	contains(t, "undelete", a.stderr.String(), []string{"federator undelete ID", "only in the region that deleted them"})
-	if _, err := a.server.Objects(a.kinds, func(context.Context, catalog.Role) error { return nil }).Undelete(t.Context(), &kindspb.UndeleteRequest{}); err == nil {
+	api := a.server.Objects(a.kinds, func(context.Context, catalog.Role) error { return nil })
+	if _, err := api.Undelete(t.Context(), &kindspb.UndeleteRequest{}); err == nil {
 		t.Error("expected that the API refuses an empty ID")
 	}
 	a.expectStored("resolutionpolicy/shop/b")
