@@ -64,8 +64,25 @@ func TestLedgerIsBounded(t *testing.T) {
 		last = netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
 		l.end(sockets.TCP{Remote: netip.AddrPortFrom(last, 1), HasReceived: true}, now.Add(time.Duration(i)))
 	}
-	if report := l.report(10, now); len(l.peers) > maxPeers || len(report.Callers) != 10 || report.Callers[0].Address != last.String() {
+	if report := l.report(10, now.Add(time.Second)); len(l.peers) > maxPeers || len(report.Callers) != 10 || report.Callers[0].Address != last.String() {
 		t.Errorf("found %d callers, and the report %v", len(l.peers), report)
+	}
+}
+
+func TestLedgerRemembersTheCallersOfHours(t *testing.T) {
+	l, now := newLedger(), time.Now()
+	for i, idle := range []time.Duration{time.Minute, 10 * time.Minute, time.Hour, 5 * time.Hour, 7 * time.Hour} {
+		from := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 1)
+		l.end(sockets.TCP{Remote: from, HasReceived: true, SinceSent: idle, SinceReceived: idle}, now)
+	}
+	kept := netip.MustParseAddrPort("10.0.0.9:1")
+	l.observe(sockets.TCP{Remote: kept, HasReceived: true, SinceSent: 9 * time.Hour, SinceReceived: 9 * time.Hour}, now)
+	l.forget(now)
+	if all := l.report(10, now).Callers; len(all) != 5 || all[2].Address != kept.Addr().String() {
+		t.Errorf("expected five callers, of which the third has the connection, found %v", all)
+	}
+	if omitted := l.report(1, now).OmittedCallers; omitted != 2 {
+		t.Errorf("expected two omitted callers, found %d", omitted)
 	}
 }
 

@@ -1,6 +1,7 @@
 package callers
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"net/netip"
@@ -16,8 +17,8 @@ import (
 )
 
 const (
-	// rememberFor is how long a caller without connections is reported.
-	rememberFor = 15 * time.Minute
+	// rememberFor is how long a caller without connections is reported, and currentFor how long it is missed if it does not fit.
+	rememberFor, currentFor = 6 * time.Hour, 15 * time.Minute
 	// maxPeers limits the callers of one endpoint. A new one replaces those that have been idle for longest.
 	maxPeers = 2048
 	// rateWindow is the time constant of the averages.
@@ -107,7 +108,7 @@ func (l *ledger) observe(s sockets.TCP, now time.Time) {
 	if moved == 0 && !isNew {
 		return
 	}
-	p := l.peer(s.Remote.Addr())
+	p := l.peer(s.Remote.Addr(), now)
 	if p.used.Before(l.restored) { // it has followed the withdrawal, which says nothing about how often it calls
 		p.used = time.Time{}
 	}
@@ -121,9 +122,11 @@ func (l *ledger) observe(s sockets.TCP, now time.Time) {
 // end takes the last state of a connection.
 func (l *ledger) end(s sockets.TCP, now time.Time) {
 	known := l.connections[s.ID.Cookie()]
+	p := l.peers[s.Remote.Addr()]
 	switch {
 	case known != nil && s.Received <= known.Received+farewellBytes:
-	case known == nil && s.Idle() > sampleEvery: // the last list lacked it, because it was being closed
+	case known == nil && s.Idle() > sampleEvery && p != nil && now.Sub(p.used) < s.Idle()+sameMoment:
+		// Its last call is counted. The last list lacked it, because it was being closed.
 	case known == nil && s.Remote.Addr() == s.Local.Addr() && l.excused >= 1 && !ownconn.IsMarked(s.SegmentSize):
 		l.excused--
 	default:
@@ -132,10 +135,10 @@ func (l *ledger) end(s sockets.TCP, now time.Time) {
 	delete(l.connections, s.ID.Cookie())
 }
 
-func (l *ledger) peer(address netip.Addr) *peer {
+func (l *ledger) peer(address netip.Addr, now time.Time) *peer {
 	if l.peers[address] == nil {
 		if len(l.peers) >= maxPeers {
-			for _, idle := range l.recentFirst()[maxPeers/2:] {
+			for _, idle := range l.recentFirst(now)[maxPeers/2:] {
 				delete(l.peers, idle)
 			}
 		}
@@ -160,8 +163,16 @@ func (p *peer) use(at, opened time.Time) {
 
 func (p *peer) pause() time.Duration { return slices.Max(p.pauses[:]) }
 
-func (l *ledger) recentFirst() []netip.Addr {
-	return slices.SortedFunc(maps.Keys(l.peers), func(a, b netip.Addr) int { return l.peers[b].used.Compare(l.peers[a].used) })
+// recentFirst sorts the callers. Those with a connection come before all that are no longer current.
+func (l *ledger) recentFirst(now time.Time) []netip.Addr {
+	open := l.open()
+	rank := func(address netip.Addr) time.Duration {
+		if open[address] > 0 {
+			return min(now.Sub(l.peers[address].used), currentFor)
+		}
+		return now.Sub(l.peers[address].used)
+	}
+	return slices.SortedFunc(maps.Keys(l.peers), func(a, b netip.Addr) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
 // forget drops the connections that were not listed since a time, and the callers that have left long ago.
@@ -181,10 +192,16 @@ func (l *ledger) open() map[netip.Addr]uint32 {
 
 // report returns up to limit callers.
 func (l *ledger) report(limit int, now time.Time) *arrivalspb.Endpoint {
-	recent, open := l.recentFirst(), l.open()
-	out := &arrivalspb.Endpoint{Open: uint32(len(l.connections)), OmittedCallers: uint32(max(0, len(recent)-limit))}
-	for _, address := range recent[:min(len(recent), limit)] {
+	open := l.open()
+	out := &arrivalspb.Endpoint{Open: uint32(len(l.connections))}
+	for i, address := range l.recentFirst(now) {
 		p := l.peers[address]
+		if i >= limit {
+			if open[address] > 0 || now.Sub(p.used) <= currentFor {
+				out.OmittedCallers++
+			}
+			continue
+		}
 		out.Callers = append(out.Callers, &arrivalspb.Caller{
 			Address:              address.String(),
 			Open:                 open[address],

@@ -25,8 +25,8 @@ import (
 const (
 	// The time between two lists grows with the connections, which keeps their cost below 1 % of a core.
 	sampleEvery, perConnection = time.Second, 1200 * time.Microsecond
-	// endingsPerSecond limits the short connections that are counted, and endingsBatch those that are read without a pause.
-	endingsPerSecond, endingsBatch = 200, 50
+	// An endpoint's ended connections are read in batches with a pause between them, which limits them to about 20,000 a second.
+	endingsBatch, endingsPause = 200, 10 * time.Millisecond
 	// An endpoint is reported after each list while it is withdrawn, and otherwise at these intervals.
 	reportBusyEvery, reportIdleEvery = 5 * time.Second, 30 * time.Second
 	// maxReported limits the callers of one endpoint in a report, and maxInReport those of all.
@@ -56,6 +56,8 @@ type Monitor struct {
 	leases Leases
 	log    *slog.Logger
 	wake   chan struct{}
+	// reading has a goroutine for each subscription.
+	reading sync.WaitGroup
 
 	mu        sync.Mutex
 	endpoints []*watched
@@ -73,6 +75,11 @@ type watched struct {
 	// endsHere is true once a connection to the endpoint was seen to arrive in this network namespace.
 	endsHere bool
 	blind    string
+	// unsubscribe ends the subscription to its ended connections. It is nil without one. Each endpoint has its own, so that a busy
+	// one cannot fill the queue of its neighbour.
+	unsubscribe func()
+	// since is when the watching without a gap began, and lost when the kernel last dropped an ended connection.
+	since, lost time.Time
 }
 
 // NewMonitor returns a monitor without endpoints.
@@ -90,9 +97,17 @@ func (m *Monitor) Watch(endpoints []Endpoint) {
 		if i := slices.IndexFunc(m.endpoints, func(old *watched) bool { return old.Key() == e.Key() }); i >= 0 {
 			w = m.endpoints[i]
 		}
+		if w.BehindNAT != e.BehindNAT || !slices.Equal(w.Ports, e.Ports) {
+			w.stopWatching()
+		}
 		w.Endpoint = e
 		if e.Sidecar == "" {
 			next = append(next, w)
+		}
+	}
+	for _, old := range m.endpoints {
+		if !slices.Contains(next, old) {
+			old.stopWatching()
 		}
 	}
 	m.endpoints = next
@@ -102,43 +117,11 @@ func (m *Monitor) Watch(endpoints []Endpoint) {
 
 // Run watches until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
-	for ctx.Err() == nil {
-		m.watchPorts(ctx, m.ports())
-	}
-}
-
-func (m *Monitor) ports() (ports []uint16) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, w := range m.endpoints {
-		for _, p := range w.Ports {
-			ports = append(ports, p.Number)
-		}
-	}
-	slices.Sort(ports)
-	return slices.Compact(ports)
-}
-
-// watchPorts returns when the ports change, or ctx ends.
-func (m *Monitor) watchPorts(ctx context.Context, ports []uint16) {
-	if len(ports) == 0 {
-		select {
-		case <-ctx.Done():
-		case <-m.wake:
-		}
-		return
-	}
-	endings, endingsErr := sockets.WatchEndings(ports)
-	if endingsErr == nil {
-		var reading sync.WaitGroup
-		defer reading.Wait()
-		defer endings.Close()
-		reading.Go(func() { m.readEndings(ctx, endings) })
-	}
+	defer m.reading.Wait()
 	var due time.Time
-	for ctx.Err() == nil && slices.Equal(ports, m.ports()) {
+	for ctx.Err() == nil {
 		if !time.Now().Before(due) {
-			due = time.Now().Add(m.sample(ctx, ports, endingsErr))
+			due = time.Now().Add(m.sample(ctx))
 		}
 		pause := time.Until(due)
 		if m.closeDue() {
@@ -147,6 +130,7 @@ func (m *Monitor) watchPorts(ctx context.Context, ports []uint16) {
 		select {
 		case <-ctx.Done():
 		case <-m.wake:
+			due = time.Time{}
 		case <-m.leases.OrdersChanged():
 			m.followOrders()
 		case <-time.After(pause):
@@ -154,36 +138,74 @@ func (m *Monitor) watchPorts(ctx context.Context, ports []uint16) {
 	}
 }
 
-func (m *Monitor) readEndings(ctx context.Context, endings *sockets.Endings) {
-	for {
-		began := time.Now()
-		for range endingsBatch {
-			s, err := endings.Next()
-			if err != nil {
-				return
-			}
-			m.mu.Lock()
-			if w := m.endpointOf(s); w != nil {
-				w.end(s, time.Now())
-			}
-			m.mu.Unlock()
+// subscribe begins to watch the endpoints that are not being watched, and returns the ports of all.
+func (m *Monitor) subscribe(ctx context.Context) (all []uint16, failures map[*watched]error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	failures = map[*watched]error{}
+	for _, w := range m.endpoints {
+		var ports []uint16
+		for _, p := range w.Ports {
+			ports = append(ports, p.Number)
 		}
-		wait.For(ctx, endingsBatch*time.Second/endingsPerSecond-time.Since(began))
+		all = append(all, ports...)
+		if w.unsubscribe != nil {
+			continue
+		}
+		local := w.Address
+		if w.BehindNAT {
+			local = netip.Addr{}
+		}
+		endings, err := sockets.WatchEndings(local, ports)
+		if err != nil {
+			failures[w] = err
+			continue
+		}
+		subscribed, cancel := context.WithCancel(ctx)
+		context.AfterFunc(subscribed, func() { _ = endings.Close() })
+		w.unsubscribe = cancel
+		w.since = time.Now()
+		m.reading.Go(func() { m.readEndings(subscribed, w, endings) })
+	}
+	return all, failures
+}
+
+func (w *watched) stopWatching() {
+	if w.unsubscribe != nil {
+		w.unsubscribe()
+		w.unsubscribe = nil
 	}
 }
 
-// endpointOf returns the endpoint that a connection has reached, or nil. The caller must hold the lock.
-func (m *Monitor) endpointOf(s sockets.TCP) *watched {
-	for _, w := range m.endpoints {
-		if to := s.Local.Addr(); w.hasPort(s.Local.Port()) && (to == w.Address || w.BehindNAT && !to.IsLoopback()) {
-			return w
+func (m *Monitor) readEndings(ctx context.Context, w *watched, endings *sockets.Endings) {
+	for ctx.Err() == nil {
+		ended, lost, err := endings.Next(endingsBatch)
+		now := time.Now()
+		m.mu.Lock()
+		for _, s := range ended {
+			if w.serves(s) {
+				w.end(s, now)
+			}
 		}
+		if lost || err != nil && ctx.Err() == nil {
+			w.lost = now
+		}
+		m.mu.Unlock()
+		wait.For(ctx, endingsPause)
 	}
-	return nil
+}
+
+func (w *watched) serves(s sockets.TCP) bool {
+	to := s.Local.Addr()
+	return w.hasPort(s.Local.Port()) && (to == w.Address || w.BehindNAT && !to.IsLoopback())
 }
 
 // sample lists the connections, and reports them if that is due. It returns the time until the next list.
-func (m *Monitor) sample(ctx context.Context, ports []uint16, endingsErr error) time.Duration {
+func (m *Monitor) sample(ctx context.Context) time.Duration {
+	ports, failures := m.subscribe(ctx)
+	if len(ports) == 0 {
+		return reportIdleEvery
+	}
 	all, err := sockets.ListServed(ports)
 	now := time.Now()
 	m.mu.Lock()
@@ -192,8 +214,12 @@ func (m *Monitor) sample(ctx context.Context, ports []uint16, endingsErr error) 
 	for _, s := range all {
 		if s.State == sockets.Listen {
 			listening = append(listening, s.Local.Port())
-		} else if w := m.endpointOf(s); w != nil {
-			w.observe(s, now)
+			continue
+		}
+		for _, w := range m.endpoints {
+			if w.serves(s) {
+				w.observe(s, now)
+			}
 		}
 	}
 	every := reportIdleEvery
@@ -202,7 +228,10 @@ func (m *Monitor) sample(ctx context.Context, ports []uint16, endingsErr error) 
 		w.excused = min(w.excused+w.CommandsPerSecond*now.Sub(m.listed).Seconds(), 4*w.CommandsPerSecond+math.Ceil(w.CommandsPerSecond))
 		w.closer.plan(w.ledger, now)
 		w.noteWithdrawal(now)
-		blind := w.whyBlind(ctx, listening, cmp.Or(err, endingsErr))
+		if err != nil || w.unsubscribe == nil {
+			w.since = now
+		}
+		blind := w.whyBlind(ctx, listening, cmp.Or(err, failures[w]))
 		if blind != w.blind || w.order.Share > 0 {
 			every = 0
 		} else if w.isBusy(now) {
@@ -269,6 +298,10 @@ func (m *Monitor) report(now time.Time) {
 		e.Service = w.Service.String()
 		e.Id = w.Key().Endpoint.String()
 		e.Blind = w.blind
+		e.Watched = durationpb.New(now.Sub(w.since))
+		if !w.lost.IsZero() {
+			e.SinceLoss = durationpb.New(max(0, now.Sub(w.lost)))
+		}
 		e.Closing = w.order.Close > 0
 		if w.closer.err != nil {
 			e.CannotClose = w.closer.err.Error()

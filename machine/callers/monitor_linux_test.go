@@ -39,6 +39,7 @@ type server struct {
 	mu     sync.Mutex
 	orders []lease.Order
 	latest *arrivalspb.Endpoint
+	all    []*arrivalspb.Endpoint
 }
 
 func newServer(tb testing.TB) *server {
@@ -95,6 +96,7 @@ func (s *server) SendArrivals(list *arrivalspb.ArrivalList) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.latest = list.Endpoints[0]
+	s.all = list.Endpoints
 }
 
 func (s *server) await(what string, holds func(*arrivalspb.Endpoint) bool) {
@@ -140,6 +142,42 @@ func TestMonitorSeesOnlyTheCallsOfClients(t *testing.T) {
 		return e.Blind == "" && maps.Equal(open, map[string]uint32{"127.0.0.2": 1, "127.0.0.3": 0})
 	})
 	must.OK(t, call(kept, "0")) // a withdrawal alone closes nothing
+}
+
+// flood makes short calls from 127.0.0.HOST, each of which ends with a reset, so that it leaves no socket behind.
+func (s *server) flood(host byte, calls int) {
+	for range calls {
+		conn := s.dial(host, net.Dialer{}).(*net.TCPConn)
+		must.OK(s, errors.Join(call(conn, "0"), conn.SetLinger(0), conn.Close()))
+	}
+}
+
+func TestMonitorSeesEveryCallerOfABusyServer(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).start(lease.Order{Share: locality.Unit})
+	const rare = 20
+	for i := range byte(rare) {
+		s.flood(2, 50)
+		s.flood(3+i, 1)
+	}
+	s.await("all callers", func(e *arrivalspb.Endpoint) bool {
+		return len(e.Callers) == 1+rare && e.SinceLoss == nil && e.Watched.AsDuration() > 0
+	})
+}
+
+func TestMonitorReportsALossOnlyForTheBusyEndpoint(t *testing.T) {
+	t.Parallel()
+	quiet, busy := newServer(t), newServer(t)
+	quiet.Watch([]Endpoint{quiet.endpoint, busy.endpoint})
+	quiet.start(lease.Order{Share: locality.Unit})
+	quiet.Monitor.mu.Lock() // the monitor falls behind
+	busy.flood(2, 4000)
+	quiet.flood(3, 1)
+	quiet.flood(4, 1)
+	quiet.Monitor.mu.Unlock()
+	quiet.await("the quiet endpoint's callers, and the other's loss", func(e *arrivalspb.Endpoint) bool {
+		return len(e.Callers) == 2 && e.SinceLoss == nil && quiet.all[1].SinceLoss != nil
+	})
 }
 
 func TestMonitorSaysWhatItCannotSee(t *testing.T) {
@@ -219,7 +257,7 @@ func BenchmarkSample(b *testing.B) {
 			var elapsed time.Duration
 			before := used()
 			for b.Loop() {
-				elapsed += s.sample(b.Context(), s.ports(), nil)
+				elapsed += s.sample(b.Context())
 			}
 			b.ReportMetric(100*float64(used()-before)/float64(elapsed), "%core")
 		})

@@ -2,6 +2,7 @@ package sockets
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -68,13 +69,29 @@ func EndsHere(ctx context.Context, to netip.AddrPort) bool {
 
 // Endings has the last state of each connection that ends, however short it was. TIME_WAIT shows only those that the server has
 // closed first.
-type Endings struct{ conn *netlink.Conn }
+type Endings struct {
+	conn *netlink.Conn
+	// isLosing is true from an overflow until the queue is empty. The kernel drops all endings in that time, and says so only once.
+	isLosing bool
+}
 
-// WatchEndings subscribes to the connections whose local port is one of some, as "ss --events" does. It needs no privileges.
-func WatchEndings(ports []uint16) (*Endings, error) {
+// WatchEndings subscribes to the connections whose local port is one of some, as "ss --events" does. If the local address is valid,
+// it leaves out those to most other addresses. It needs no privileges.
+func WatchEndings(local netip.Addr, ports []uint16) (*Endings, error) {
 	const tcp4Group, tcp6Group = 1, 3
-	const localPortOffset = unix.NLMSG_HDRLEN + 4
-	program := []bpf.Instruction{bpf.LoadAbsolute{Off: localPortOffset, Size: 2}}
+	const localPortOffset, localAddressOffset = unix.NLMSG_HDRLEN + 4, unix.NLMSG_HDRLEN + 8
+	const queueBytes = 1 << 20 // about 1,500 endings, unless net.core.rmem_max allows less
+	var program []bpf.Instruction
+	if local.IsValid() { // its last four bytes are at the start of the field for a socket of IPv4, and at the end for one of IPv6
+		address := local.As16()
+		last := binary.BigEndian.Uint32(address[12:])
+		program = []bpf.Instruction{
+			bpf.LoadAbsolute{Off: localAddressOffset, Size: 4}, bpf.JumpIf{Val: last, SkipTrue: 3},
+			bpf.LoadAbsolute{Off: localAddressOffset + 12, Size: 4}, bpf.JumpIf{Val: last, SkipTrue: 1},
+			bpf.RetConstant{},
+		}
+	}
+	program = append(program, bpf.LoadAbsolute{Off: localPortOffset, Size: 2})
 	for _, port := range ports {
 		program = append(program, bpf.JumpIf{Val: uint32(port), SkipFalse: 1}, bpf.RetConstant{Val: 1 << 16})
 	}
@@ -86,21 +103,42 @@ func WatchEndings(ports []uint16) (*Endings, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A reader that falls behind loses events without an error.
-	err = errors.Join(conn.SetBPF(filter), conn.SetOption(netlink.NoENOBUFS, true), conn.JoinGroup(tcp4Group), conn.JoinGroup(tcp6Group))
+	err = errors.Join(conn.SetBPF(filter), conn.SetReadBuffer(queueBytes), conn.JoinGroup(tcp4Group), conn.JoinGroup(tcp6Group))
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	return &Endings{conn}, nil
+	return &Endings{conn: conn}, nil
 }
 
-// Next waits for a connection to end, or for [Endings.Close].
-func (e *Endings) Next() (TCP, error) {
-	messages, err := e.conn.Receive()
-	if err != nil || len(messages) == 0 {
-		return TCP{}, err
+// Next waits for a connection to end, or for [Endings.Close]. It returns up to limit of them, and whether the kernel has dropped any
+// since the last call. It reads the socket itself, because the library allocates a page and makes two system calls for each message.
+func (e *Endings) Next(limit int) (ended []TCP, lost bool, err error) {
+	socket, err := e.conn.SyscallConn()
+	if err != nil {
+		return nil, false, err
 	}
-	return parse(messages[0].Data)
+	lost = e.isLosing
+	var buffer [2048]byte
+	closedErr := socket.Read(func(fd uintptr) bool {
+		for len(ended) < limit && err == nil {
+			switch n, readErr := unix.Read(int(fd), buffer[:]); readErr {
+			case nil:
+				var s TCP
+				s, err = parse(buffer[min(n, unix.NLMSG_HDRLEN):n])
+				ended = append(ended, s)
+			case unix.ENOBUFS:
+				e.isLosing = true
+				lost = true
+			case unix.EAGAIN:
+				e.isLosing = false
+				return lost || len(ended) > 0
+			default:
+				err = readErr
+			}
+		}
+		return true
+	})
+	return ended, lost, errors.Join(err, closedErr)
 }
 
 // Close ends the subscription.

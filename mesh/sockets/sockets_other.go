@@ -27,10 +27,10 @@ func EndsHere(context.Context, netip.AddrPort) bool { return false }
 type Endings struct{}
 
 // WatchEndings fails, because it needs Linux.
-func WatchEndings([]uint16) (*Endings, error) { return nil, errors.ErrUnsupported }
+func WatchEndings(netip.Addr, []uint16) (*Endings, error) { return nil, errors.ErrUnsupported }
 
 // Next fails, because it needs Linux.
-func (*Endings) Next() (TCP, error) { return TCP{}, errors.ErrUnsupported }
+func (*Endings) Next(int) ([]TCP, bool, error) { return nil, false, errors.ErrUnsupported }
 
 // Close does nothing.
 func (*Endings) Close() error { return nil }

@@ -219,9 +219,10 @@ type Endpoint struct {
 	Zone    string `protobuf:"bytes,5,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The time since the machine looked. All other durations count back from that moment.
 	Age *durationpb.Duration `protobuf:"bytes,6,opt,name=age,proto3" json:"age,omitempty"`
-	// The most recent caller comes first.
-	Callers        []*Caller `protobuf:"bytes,7,rep,name=callers,proto3" json:"callers,omitempty"`
-	OmittedCallers uint32    `protobuf:"varint,8,opt,name=omitted_callers,json=omittedCallers,proto3" json:"omitted_callers,omitempty"`
+	// The callers of the last 6 hours. The most recent comes first, and one with a connection counts as at most 15 minutes old.
+	Callers []*Caller `protobuf:"bytes,7,rep,name=callers,proto3" json:"callers,omitempty"`
+	// The callers that did not fit, and that have a connection or have called in the last 15 minutes.
+	OmittedCallers uint32 `protobuf:"varint,8,opt,name=omitted_callers,json=omittedCallers,proto3" json:"omitted_callers,omitempty"`
 	// The open connections of all callers.
 	Open uint32 `protobuf:"varint,9,opt,name=open,proto3" json:"open,omitempty"`
 	// Why the machine cannot see all calls. It is empty if it can.
@@ -229,8 +230,13 @@ type Endpoint struct {
 	// For how long clients have been meant to stay away. It is unset if they are not.
 	Withdrawn *durationpb.Duration `protobuf:"bytes,11,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	// Whether the machine was asked to close kept connections, and why it cannot.
-	Closing       bool   `protobuf:"varint,12,opt,name=closing,proto3" json:"closing,omitempty"`
-	CannotClose   string `protobuf:"bytes,13,opt,name=cannot_close,json=cannotClose,proto3" json:"cannot_close,omitempty"`
+	Closing     bool   `protobuf:"varint,12,opt,name=closing,proto3" json:"closing,omitempty"`
+	CannotClose string `protobuf:"bytes,13,opt,name=cannot_close,json=cannotClose,proto3" json:"cannot_close,omitempty"`
+	// The time since the kernel last dropped short connections before the machine had read them. A caller's absence or silence
+	// proves nothing before that moment. It is unset if none were dropped.
+	SinceLoss *durationpb.Duration `protobuf:"bytes,14,opt,name=since_loss,json=sinceLoss,proto3" json:"since_loss,omitempty"`
+	// For how long the machine has watched without a gap, apart from such losses. A machine of 0.8.0 sets neither.
+	Watched       *durationpb.Duration `protobuf:"bytes,15,opt,name=watched,proto3" json:"watched,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -356,6 +362,20 @@ func (x *Endpoint) GetCannotClose() string {
 	return ""
 }
 
+func (x *Endpoint) GetSinceLoss() *durationpb.Duration {
+	if x != nil {
+		return x.SinceLoss
+	}
+	return nil
+}
+
+func (x *Endpoint) GetWatched() *durationpb.Duration {
+	if x != nil {
+		return x.Watched
+	}
+	return nil
+}
+
 // Caller has the connections from one address.
 type Caller struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -369,7 +389,7 @@ type Caller struct {
 	Pause *durationpb.Duration `protobuf:"bytes,5,opt,name=pause,proto3" json:"pause,omitempty"`
 	// The age of the youngest connection that it has used last.
 	ConnectionAge *durationpb.Duration `protobuf:"bytes,6,opt,name=connection_age,json=connectionAge,proto3" json:"connection_age,omitempty"`
-	// Over about the last 10 s. A machine counts up to 200 short connections a second.
+	// Over about the last 10 s.
 	BytesPerSecond       float64 `protobuf:"fixed64,7,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
 	ConnectionsPerSecond float64 `protobuf:"fixed64,8,opt,name=connections_per_second,json=connectionsPerSecond,proto3" json:"connections_per_second,omitempty"`
 	// How it still calls the endpoint, if that is withdrawn. Only List sets it.
@@ -566,7 +586,7 @@ const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	"\vArrivalList\x12=\n" +
 	"\tendpoints\x18\x01 \x03(\v2\x1f.federator.arrivals.v1.EndpointR\tendpoints\x121\n" +
 	"\x05loads\x18\x02 \x03(\v2\x1b.federator.arrivals.v1.LoadR\x05loads\x12\x12\n" +
-	"\x04gaps\x18\x03 \x03(\tR\x04gaps\"\xa9\x03\n" +
+	"\x04gaps\x18\x03 \x03(\tR\x04gaps\"\x98\x04\n" +
 	"\bEndpoint\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -581,7 +601,10 @@ const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	" \x01(\tR\x05blind\x127\n" +
 	"\twithdrawn\x18\v \x01(\v2\x19.google.protobuf.DurationR\twithdrawn\x12\x18\n" +
 	"\aclosing\x18\f \x01(\bR\aclosing\x12!\n" +
-	"\fcannot_close\x18\r \x01(\tR\vcannotClose\"\xe8\x02\n" +
+	"\fcannot_close\x18\r \x01(\tR\vcannotClose\x128\n" +
+	"\n" +
+	"since_loss\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\tsinceLoss\x123\n" +
+	"\awatched\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\awatched\"\xe8\x02\n" +
 	"\x06Caller\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x12\n" +
@@ -631,20 +654,22 @@ var file_federator_arrivals_v1_arrivals_proto_depIdxs = []int32{
 	6,  // 3: federator.arrivals.v1.Endpoint.age:type_name -> google.protobuf.Duration
 	4,  // 4: federator.arrivals.v1.Endpoint.callers:type_name -> federator.arrivals.v1.Caller
 	6,  // 5: federator.arrivals.v1.Endpoint.withdrawn:type_name -> google.protobuf.Duration
-	6,  // 6: federator.arrivals.v1.Caller.idle:type_name -> google.protobuf.Duration
-	6,  // 7: federator.arrivals.v1.Caller.pause:type_name -> google.protobuf.Duration
-	6,  // 8: federator.arrivals.v1.Caller.connection_age:type_name -> google.protobuf.Duration
-	6,  // 9: federator.arrivals.v1.Load.age:type_name -> google.protobuf.Duration
-	6,  // 10: federator.arrivals.v1.Load.window:type_name -> google.protobuf.Duration
-	0,  // 11: federator.arrivals.v1.Arrivals.List:input_type -> federator.arrivals.v1.Selection
-	1,  // 12: federator.arrivals.v1.Arrivals.Collect:input_type -> federator.arrivals.v1.CollectRequest
-	2,  // 13: federator.arrivals.v1.Arrivals.List:output_type -> federator.arrivals.v1.ArrivalList
-	2,  // 14: federator.arrivals.v1.Arrivals.Collect:output_type -> federator.arrivals.v1.ArrivalList
-	13, // [13:15] is the sub-list for method output_type
-	11, // [11:13] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	6,  // 6: federator.arrivals.v1.Endpoint.since_loss:type_name -> google.protobuf.Duration
+	6,  // 7: federator.arrivals.v1.Endpoint.watched:type_name -> google.protobuf.Duration
+	6,  // 8: federator.arrivals.v1.Caller.idle:type_name -> google.protobuf.Duration
+	6,  // 9: federator.arrivals.v1.Caller.pause:type_name -> google.protobuf.Duration
+	6,  // 10: federator.arrivals.v1.Caller.connection_age:type_name -> google.protobuf.Duration
+	6,  // 11: federator.arrivals.v1.Load.age:type_name -> google.protobuf.Duration
+	6,  // 12: federator.arrivals.v1.Load.window:type_name -> google.protobuf.Duration
+	0,  // 13: federator.arrivals.v1.Arrivals.List:input_type -> federator.arrivals.v1.Selection
+	1,  // 14: federator.arrivals.v1.Arrivals.Collect:input_type -> federator.arrivals.v1.CollectRequest
+	2,  // 15: federator.arrivals.v1.Arrivals.List:output_type -> federator.arrivals.v1.ArrivalList
+	2,  // 16: federator.arrivals.v1.Arrivals.Collect:output_type -> federator.arrivals.v1.ArrivalList
+	15, // [15:17] is the sub-list for method output_type
+	13, // [13:15] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_federator_arrivals_v1_arrivals_proto_init() }
