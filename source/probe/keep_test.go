@@ -6,9 +6,11 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
+	"golang.org/x/net/netutil"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
@@ -58,4 +60,34 @@ func TestProgramThatEndsIsFoundBeforeTheNextCheck(t *testing.T) {
 		cancel()
 		must.OK(t, <-done)
 	}
+}
+
+// The server has one worker, which stays with a connection until the client closes it.
+func TestKeptConnectionDoesNotBlockASingleWorker(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must.OK(t, err)
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	must.OK(t, server.Listener.Close())
+	server.Listener = netutil.LimitListener(listener, 1)
+	server.Start()
+	defer server.Close()
+	flips := make(chan Flip)
+	p := New(Options{
+		Once: NewChecker().Once, Flip: func(f Flip) { flips <- f }, Rand: rand.New(rand.NewPCG(1, 2)), Log: slog.New(slog.DiscardHandler),
+	})
+	check := catalog.Check{Kind: catalog.CheckHTTP, Path: "/", Interval: time.Hour, Timeout: time.Minute, HealthyThreshold: 1}
+	p.Update(nil, []Target{{Address: listener.Addr().String(), Check: check}}, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() { done <- p.Run(ctx) }()
+	<-flips
+	client := server.Client()
+	client.Timeout = 10 * time.Second
+	if answer, err := client.Get(server.URL); err != nil {
+		t.Errorf("a call after the check has failed: %v", err)
+	} else {
+		must.OK(t, answer.Body.Close())
+	}
+	cancel()
+	must.OK(t, <-done)
 }

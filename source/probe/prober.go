@@ -68,6 +68,9 @@ type probed struct {
 	hurried time.Time // when a closed connection last made a probe due
 	// hasResult is false while State is only the health that the target was started with.
 	hasResult bool
+	// These say whether a connection may stay open; see keep.go.
+	isConcurrent atomic.Bool
+	failedTrial  atomic.Pointer[time.Time]
 }
 
 type result struct {
