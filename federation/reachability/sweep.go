@@ -97,18 +97,21 @@ func (q *sweeper) sweep(ctx context.Context) {
 			unchecked = append(unchecked, c)
 		}
 	}
-	// A firewall often lets only health checks through. Their results must not wait until the other probes have timed out.
-	connected := make(chan []result, 1)
-	go func() { connected <- q.collect(ctx, via, unchecked) }()
-	first := q.collect(ctx, via, checked)
-	valid := q.record(ctx, via, first)
-	second := <-connected
-	if !valid || !q.record(ctx, via, second) {
+	// A result must not wait for other probes: a check may have a long timeout, and a firewall often lets only health checks through.
+	arriving := q.collect(ctx, via, checked, unchecked)
+	var results []result
+	valid := true
+	for more := true; more; {
+		var some []result
+		some, more = gather(arriving)
+		valid = valid && q.record(ctx, via, some)
+		results = append(results, some...)
+	}
+	if !valid {
 		q.noteSweep(ctx, q.cluster, catalog.Silent, &q.findings)
 		return
 	}
 
-	results := append(first, second...)
 	zonesChanged := q.findings.judge(results, zoneSizes)
 	switch {
 	case q.findings.answering() > 0 && slices.ContainsFunc(results, func(r result) bool { return r.ok }):
@@ -171,15 +174,49 @@ func (q *sweeper) record(ctx context.Context, via *route, results []result) bool
 	return true
 }
 
-// collect probes the endpoints, and returns the results in any order.
-func (q *sweeper) collect(ctx context.Context, via *route, batch []candidate) (results []result) {
+// gatherFor is how long a result waits for others, so that a large set is not reported again for each of its endpoints.
+const gatherFor = 50 * time.Millisecond
+
+// gather returns the next results, and whether more may follow.
+func gather(arriving <-chan result) (results []result, more bool) {
+	var enough <-chan time.Time
+	for {
+		select {
+		case <-enough:
+			return results, true
+		case r, open := <-arriving:
+			if !open {
+				return results, false
+			}
+			if results == nil {
+				enough = time.After(gatherFor)
+			}
+			results = append(results, r)
+		}
+	}
+}
+
+// collect probes the batches side by side. The caller must read the results until the channel is closed.
+func (q *sweeper) collect(ctx context.Context, via *route, batches ...[]candidate) <-chan result {
+	results := make(chan result, sweepLimit)
+	var probing sync.WaitGroup
+	for _, batch := range batches {
+		probing.Go(func() { q.probeBatch(ctx, via, batch, results) })
+	}
+	go func() {
+		probing.Wait()
+		close(results)
+	}()
+	return results
+}
+
+func (q *sweeper) probeBatch(ctx context.Context, via *route, batch []candidate, results chan<- result) {
 	var targets []probe.Target
 	byKey := map[probe.Key]candidate{}
 	for _, c := range batch {
 		targets = append(targets, targetOf(c.set, c.index)...)
 		byKey[c.key()] = c
 	}
-	var mu sync.Mutex
 	once := func(ctx context.Context, t probe.Target) error {
 		if byKey[t.Key].isNew && t.Check.UnhealthyThreshold > 1 {
 			return askTwice(ctx, via, t)
@@ -187,14 +224,9 @@ func (q *sweeper) collect(ctx context.Context, via *route, batch []candidate) (r
 		return via.once(ctx, t)
 	}
 	q.probeAll(ctx, &route{once: once}, targets, func(t probe.Target, err error) {
-		mu.Lock()
-		defer mu.Unlock()
 		c := byKey[t.Key]
-		results = append(results, result{
-			Target: t, ok: err == nil, unreached: !probe.HasConnected(err), zone: c.endpoint().Zone, wasAvailable: c.wasAvailable,
-		})
+		results <- result{Target: t, ok: err == nil, unreached: !probe.HasConnected(err), zone: c.endpoint().Zone, wasAvailable: c.wasAvailable}
 	})
-	return results
 }
 
 // secondAttemptAfter is when [askTwice] repeats a probe that has no result yet.
@@ -282,7 +314,7 @@ func (q *sweeper) followFailed(ctx context.Context) {
 
 func (q *sweeper) stillFailing(ctx context.Context, via *route, batch []candidate) []candidate {
 	fails := map[probe.Key]bool{}
-	for _, r := range q.collect(ctx, via, batch) {
+	for r := range q.collect(ctx, via, batch) {
 		fails[r.Key] = !r.ok
 	}
 	return slices.DeleteFunc(batch, func(c candidate) bool { return !fails[c.key()] })
