@@ -102,8 +102,8 @@
 // builds those in use again. Any other relevant change of the conditions outdates all tables, which
 // the next queries then replace.
 //
-// A hand-written fast path reads the UDP queries that have one question and at most an OPT record.
-// miekg/dns serves TCP, parses all other messages, and builds the error responses for them. On
+// A hand-written fast path reads the queries that have one question and at most an OPT record.
+// miekg/dns parses all other messages, and builds the error responses for them. On
 // Linux, UDP packets are received and sent in batches.
 //
 // [Server.Run] indexes the services before it opens a socket, and closes the sockets while the replica gets no more changes.

@@ -8,7 +8,7 @@ import (
 	mdns "github.com/miekg/dns"
 )
 
-// This file is the general path: miekg/dns parses the messages that arrive over TCP, and those that
+// This file is the general path: miekg/dns parses the messages that
 // the fast parser, [query.scan], declines ("unusual" messages). Both paths answer from the same prepared records.
 
 // Compression pointers can make a message far more expensive to unpack than an ordinary query is

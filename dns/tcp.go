@@ -1,10 +1,10 @@
 package dns
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -57,115 +57,65 @@ func (c *conns) remove(a netip.Addr) {
 	}
 }
 
-// serveTCP serves connections with miekg/dns until the listener closes, and returns when the last
-// one has ended. Canceling ctx closes the connections.
+// serveTCP serves connections until the listener closes, and returns when the last one has ended. Canceling ctx closes the connections.
 func (s *Server) serveTCP(ctx context.Context, l net.Listener) error {
-	server := &mdns.Server{
-		Listener:      &tcpListener{Listener: l, ctx: ctx, s: s},
-		ReadTimeout:   tcpIdleTimeout,
-		IdleTimeout:   func() time.Duration { return tcpIdleTimeout },
-		MaxTCPQueries: maxPipelined,
-		// The default function sends errors that have no OPT record and are not counted.
-		MsgAcceptFunc:  func(mdns.Header) mdns.MsgAcceptAction { return mdns.MsgAccept },
-		DecorateReader: func(r mdns.Reader) mdns.Reader { return tcpReader{r, s} },
-		Handler: mdns.HandlerFunc(func(w mdns.ResponseWriter, m *mdns.Msg) {
-			p := tcpPeer(w.RemoteAddr(), w.LocalAddr())
-			response := s.await(ctx, func(worker *worker) []byte { return worker.answerMessage(m, p, make([]byte, 0, minUDP)) })
-			if len(response) == 0 {
-				w.Close()
-			} else if _, err := w.Write(response); err != nil {
-				w.Close()
-			}
-		}),
-	}
-	return server.ActivateAndServe()
-}
-
-// tcpListener applies the connection limits.
-type tcpListener struct {
-	net.Listener
-	ctx context.Context
-	s   *Server
-}
-
-// Accept fails only when the listener is closed. After other errors, such as too many open files,
-// miekg/dns would either retry without a pause or stop serving.
-func (l *tcpListener) Accept() (net.Conn, error) {
+	var serving sync.WaitGroup
+	defer serving.Wait()
 	for {
-		c, err := l.Listener.Accept()
+		c, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
-			return nil, err
+			return err
 		}
-		if err != nil {
-			l.s.log.Warn("DNS cannot accept a connection", "error", err)
-			wait.For(l.ctx, 100*time.Millisecond)
+		if err != nil { // such as too many open files
+			s.log.Warn("DNS cannot accept a connection", "error", err)
+			wait.For(ctx, 100*time.Millisecond)
 			continue
 		}
-		from := addrOf(c.RemoteAddr())
-		if !l.s.conns.add(from) {
+		p := tcpPeer(c.RemoteAddr(), c.LocalAddr())
+		if !s.conns.add(p.from) {
 			c.Close()
 			continue
 		}
-		stop := context.AfterFunc(l.ctx, func() { c.Close() })
-		release := sync.OnceFunc(func() { stop(); l.s.conns.remove(from) })
-		return &tcpConn{Conn: c, in: bufio.NewReader(c), release: release}, nil
+		serving.Go(func() {
+			defer s.conns.remove(p.from)
+			defer c.Close()
+			defer context.AfterFunc(ctx, func() { c.Close() })()
+			s.serveConn(ctx, c, p)
+		})
 	}
 }
 
-// tcpConn is an accepted connection. It is buffered, so that [tcpReader] can check a query's length before reading it.
-type tcpConn struct {
-	net.Conn
-	in      *bufio.Reader
-	release func()
-}
-
-func (c *tcpConn) Read(b []byte) (int, error) { return c.in.Read(b) }
-
-// Write sets a deadline, because miekg/dns does not apply its WriteTimeout.
-func (c *tcpConn) Write(b []byte) (int, error) {
-	c.SetWriteDeadline(time.Now().Add(tcpWriteTimeout))
-	return c.Conn.Write(b)
-}
-
-func (c *tcpConn) Close() error {
-	defer c.release()
-	return c.Conn.Close()
-}
-
-// tcpReader passes only well-formed queries to the server of miekg/dns.
-type tcpReader struct {
-	mdns.Reader
-	s *Server
-}
-
-// ReadTCP returns the next well-formed query. It answers the other queries as UDP does. miekg/dns
-// would send FORMERR without an OPT record, even for some valid options such as an empty
-// ZONEVERSION (RFC 9660). An error closes the connection.
-func (r tcpReader) ReadTCP(c net.Conn, timeout time.Duration) ([]byte, error) {
-	for {
-		deadline := time.Now().Add(timeout)
-		c.SetReadDeadline(deadline)
-		length, err := c.(*tcpConn).in.Peek(2)
-		if err != nil {
-			return nil, err
-		}
-		if binary.BigEndian.Uint16(length) > maxQueryBytes {
-			return nil, errors.New("the query is too long")
-		}
-		packet, err := r.Reader.ReadTCP(c, time.Until(deadline))
-		if err != nil {
-			return nil, err
-		}
-		if !isQuery(packet) {
-			r.s.sharedStats.dropped.Add(1)
-			return nil, errors.New("the message is not a query")
-		}
-		if _, ok := decode(packet); ok {
-			return packet, nil
-		}
-		response := r.s.newWorker(r.s.sharedStats).answer(packet, tcpPeer(c.RemoteAddr(), c.LocalAddr()), nil)
+// serveConn answers the queries of a connection in order, except that others overtake one that has to wait (RFC 7766 6.2.1.1).
+func (s *Server) serveConn(ctx context.Context, c net.Conn, p peer) {
+	var later sync.WaitGroup
+	defer later.Wait()
+	var sending sync.Mutex
+	send := func(response []byte) {
+		sending.Lock()
+		defer sending.Unlock()
+		c.SetWriteDeadline(time.Now().Add(tcpWriteTimeout))
 		if _, err := (&mdns.Conn{Conn: c}).Write(response); err != nil {
-			return nil, err
+			c.Close()
+		}
+	}
+	for range maxPipelined {
+		c.SetReadDeadline(time.Now().Add(tcpIdleTimeout))
+		var length uint16
+		if err := binary.Read(c, binary.BigEndian, &length); err != nil || length > maxQueryBytes {
+			return
+		}
+		packet := make([]byte, length)
+		if _, err := io.ReadFull(c, packet); err != nil {
+			return
+		}
+		w := s.newWorker(s.sharedStats)
+		switch response := w.answer(packet, p, make([]byte, 0, minUDP)); {
+		case w.doubt != nil:
+			s.answerLater(ctx, &later, packet, p, send)
+		case len(response) == 0: // the message is not a query
+			return
+		default:
+			send(response)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (u *udpSocket) serve(ctx context.Context, w *worker) error {
 	}
 	r.later = func(packet []byte, p peer, to netip.AddrPort, control []byte) {
 		control = slices.Clone(control)
-		w.s.answerLater(ctx, packet, p, func(response []byte) {
+		w.s.answerLater(ctx, &w.s.waiting.routines, packet, p, func(response []byte) {
 			_, _, _ = u.conn.WriteMsgUDPAddrPort(response, control, to) // if this fails, the client retries
 		})
 	}

@@ -88,7 +88,6 @@ func (s *Server) await(ctx context.Context, answer func(*worker) []byte) []byte 
 		if w.doubt == nil {
 			return response
 		}
-		s.waiting.count.Add(1)
 		select {
 		case <-ctx.Done():
 		case <-w.doubt:
@@ -96,17 +95,19 @@ func (s *Server) await(ctx context.Context, answer func(*worker) []byte) []byte 
 		case <-deadline.C:
 			w.impatient = true
 		}
-		s.waiting.count.Add(-1)
 		if ctx.Err() != nil {
 			return nil
 		}
 	}
 }
 
-// answerLater answers a packet in the background, for which [worker.answer] has set w.doubt.
-func (s *Server) answerLater(ctx context.Context, packet []byte, p peer, send func(response []byte)) {
+// answerLater answers a packet for which [worker.answer] has set w.doubt, in a goroutine of routines. The query counts as waiting until
+// it is sent, so that maxWaiting also limits those of a client that does not read.
+func (s *Server) answerLater(ctx context.Context, routines *sync.WaitGroup, packet []byte, p peer, send func(response []byte)) {
 	packet = slices.Clone(packet)
-	s.waiting.routines.Go(func() {
+	s.waiting.count.Add(1)
+	routines.Go(func() {
+		defer s.waiting.count.Add(-1)
 		if response := s.await(ctx, func(w *worker) []byte { return w.answer(packet, p, nil) }); len(response) > 0 {
 			send(response)
 		}

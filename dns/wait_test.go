@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"net"
 	"net/netip"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/must"
 )
 
 // doubtedRegion is in doubt until its channel is closed.
@@ -96,6 +98,29 @@ func TestWaitingQueryGetsTheOutcomeOfTheDoubt(t *testing.T) {
 			if len(answer) != 1 || !strings.HasSuffix(answer[0].String(), want) || europe.uses.Load() == 0 {
 				t.Errorf("%s: got %v, want %s", network, answer, want)
 			}
+		}
+	}
+}
+
+// The client closes its side after the last query, and still gets every answer.
+func TestWaitingQueryDoesNotBlockItsTCPConnection(t *testing.T) {
+	f, europe, watch := withEuropeInDoubt(t)
+	conn, err := mdns.Dial("tcp", f.run(watch).Addr()[0].String())
+	must.OK(t, err)
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(30 * time.Second))
+	for _, name := range []string{remoteName, svc} {
+		must.OK(t, conn.WriteMsg(new(mdns.Msg).SetQuestion(name, mdns.TypeA)))
+	}
+	must.OK(t, conn.Conn.(*net.TCPConn).CloseWrite())
+	for _, want := range []string{svc, remoteName} {
+		response, err := conn.ReadMsg()
+		must.OK(t, err)
+		if response.Question[0].Name != want || len(response.Answer) == 0 {
+			t.Fatalf("got %v, want the addresses of %s", response, want)
+		}
+		if want == svc {
+			close(europe.ended)
 		}
 	}
 }
