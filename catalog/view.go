@@ -41,17 +41,20 @@ func (r Reach) String() string {
 // MarshalText writes the name of the state.
 func (r Reach) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// Detour is the part of a region in the current detours.
-type Detour uint8
+// Detour is the part of a region in the current detours. No detour leads to such a region. The zero value means no more than that:
+// the region has not answered since another one fell silent.
+type Detour struct {
+	// Around is true if the region's traffic goes elsewhere. Only, if set, limits that to one service.
+	Around bool
+	Only   ServiceName
+	// Flapping is true if the path to the region keeps failing. The detour then lasts while the region answers.
+	Flapping bool
+}
 
-const (
-	// NoDetour means that the region still answers.
-	NoDetour Detour = iota
-	// DetourAround means that its traffic goes elsewhere.
-	DetourAround
-	// NoDetourTo means that it has not answered since another region fell silent, and must not get that region's traffic.
-	NoDetourTo
-)
+// Moves reports whether a service's traffic should leave the region.
+func (d Detour) Moves(service ServiceName) bool {
+	return d.Around && (d.Only == ServiceName{} || d.Only == service)
+}
 
 // Service is everything known of one service, merged over all clusters. Values are immutable; a change makes a new one.
 type Service struct {
@@ -229,7 +232,7 @@ type Conditions struct {
 	// Reach has an entry for every known region, RTT for every measured one.
 	Reach map[string]Reach
 	RTT   map[string]time.Duration
-	// Detours is nil unless a region has fallen silent while it was in use, and has no verdict yet.
+	// Detours is nil unless a region has fallen silent while it was in use, and has no verdict yet, or the path to it flaps.
 	Detours map[string]Detour
 	// Distances are the round-trip times from each region to the others, as the
 	// regions publish them; see [Conditions.DistancesFrom].

@@ -15,6 +15,7 @@ import (
 // answer that names a region in doubt waits until the region has answered, or its traffic has taken a detour.
 //
 // No answer waits that has only the client's own region or the replica's, or for which no other region has an endpoint.
+// Nor does one wait that is unlikely to change meanwhile.
 
 const (
 	// maxWait is below the 2 s after which CoreDNS gives up on a query.
@@ -27,14 +28,16 @@ const (
 type Region interface {
 	// Use notes that a client is sent to a service's endpoints there.
 	Use(catalog.ServiceName)
-	// Doubt returns nil if the region has answered recently, and otherwise a channel that is closed when the doubt ends.
-	Doubt() <-chan struct{}
+	// Doubt returns nil unless the region is in doubt and the service may soon leave it, and otherwise a channel that is closed when
+	// the doubt ends.
+	Doubt(service catalog.ServiceName, takesDetours bool) <-chan struct{}
 }
 
 // watchedRegion is a region that an answer may have to wait for.
 type watchedRegion struct {
 	name string
 	Region
+	takesDetours bool
 }
 
 func watchedRegions(watch func(string) Region, res *locality.Resolution) (watched []watchedRegion) {
@@ -42,7 +45,7 @@ func watchedRegions(watch func(string) Region, res *locality.Resolution) (watche
 		return nil
 	}
 	for _, name := range res.RemoteRegions() {
-		watched = append(watched, watchedRegion{name, watch(name)})
+		watched = append(watched, watchedRegion{name, watch(name), res.TakesDetours()})
 	}
 	return watched
 }
@@ -70,7 +73,7 @@ func (w *worker) mustWait(service catalog.ServiceName, t *table) bool {
 			continue
 		}
 		region.Use(service)
-		if doubt := region.Doubt(); doubt != nil && !w.impatient && w.s.waiting.count.Load() < maxWaiting {
+		if doubt := region.Doubt(service, region.takesDetours); doubt != nil && !w.impatient && w.s.waiting.count.Load() < maxWaiting {
 			w.doubt = doubt
 		}
 	}

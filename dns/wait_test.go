@@ -23,7 +23,10 @@ type doubtedRegion struct {
 
 func (r *doubtedRegion) Use(catalog.ServiceName) { r.uses.Add(1) }
 
-func (r *doubtedRegion) Doubt() <-chan struct{} {
+func (r *doubtedRegion) Doubt(_ catalog.ServiceName, takesDetours bool) <-chan struct{} {
+	if !takesDetours {
+		return nil
+	}
 	select {
 	case <-r.ended:
 		return nil
@@ -83,7 +86,7 @@ func TestWaitingQueryGetsTheOutcomeOfTheDoubt(t *testing.T) {
 		for want, end := range map[string]func(*fixture, *doubtedRegion){
 			"10.2.9.1": func(_ *fixture, europe *doubtedRegion) { close(europe.ended) },
 			"10.3.9.1": func(f *fixture, _ *doubtedRegion) {
-				f.cat.SetDetours(map[string]catalog.Detour{"eu-central": catalog.DetourAround})
+				f.cat.SetDetours(map[string]catalog.Detour{"eu-central": {Around: true}})
 			},
 		} {
 			f, europe, watch := withEuropeInDoubt(t)
@@ -99,6 +102,22 @@ func TestWaitingQueryGetsTheOutcomeOfTheDoubt(t *testing.T) {
 				t.Errorf("%s: got %v, want %s", network, answer, want)
 			}
 		}
+	}
+}
+
+func TestServiceThatTakesNoDetourDoesNotWait(t *testing.T) {
+	for _, setting := range []string{`"fixedOrder":true`, `"failback":{"manual":true}`} {
+		synctest.Test(t, func(t *testing.T) {
+			f, europe, watch := withEuropeInDoubt(t)
+			f.upsert("us-west", object(catalog.KindPolicy, "shop/remote", `{"regionOrder":["eu-central"],`+setting+`}`))
+			s, began := f.server(watch), time.Now()
+			s.await(t.Context(), func(w *worker) []byte {
+				return w.answer(packQuery(t, remoteName, typeA), peer{from: netip.MustParseAddr("10.1.0.9")}, nil)
+			})
+			if waited := time.Since(began); waited != 0 || europe.uses.Load() == 0 {
+				t.Errorf("%s: waited for %v with %d uses of the region, want no wait and a use", setting, waited, europe.uses.Load())
+			}
+		})
 	}
 }
 

@@ -3,7 +3,6 @@ package locality
 import (
 	"slices"
 
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/publiczone"
 	"github.com/federator/federator/internal/lists"
 )
@@ -11,25 +10,37 @@ import (
 // takeDetour excludes the regions that have fallen silent while they were in use, before there is a verdict on them.
 //
 // A detour may be wrong, so it must leave no trace. It comes after all other exclusions, and cannot suspend one or break a safety
-// rule. [Availability] ignores it, so that its end starts no ramp. It requires an available endpoint in a region that still answers. A
-// service with one primary waits for the verdict, because a detour would send it some writes and then take them back.
+// rule. [Availability] ignores it, so that its end starts no ramp. It requires an available endpoint in a region that still answers.
 func (p *plan) takeDetour() {
 	detours := p.in.Conditions.Detours
-	if len(detours) == 0 || p.ignoresDetours || p.policy.HasFixedOrder() || p.policy.Failback != nil || publiczone.IsPublic(p.in.Service) {
+	if len(detours) == 0 || p.ignoresDetours || !p.takesDetours() {
 		return
 	}
-	isSilent := func(r *region) bool { return detours[r.name] == catalog.DetourAround }
+	isSilent := func(r *region) bool { return detours[r.name].Moves(p.in.Service.Name) }
 	isTarget := func(zone *zonePlan) bool {
-		return detours[zone.Region] == catalog.NoDetour && !zone.lastResort && p.undrilled(zone).available() > 0
+		_, isAvoided := detours[zone.Region]
+		return !isAvoided && !zone.lastResort && p.undrilled(zone).available() > 0
 	}
 	if !p.anyIncludedRegion(isSilent) || !p.anyIncludedZone(isTarget) {
 		return
 	}
 	for i := range p.regions {
-		if r := &p.regions[i]; !r.excluded && detours[r.name] != catalog.NoDetour {
+		r := &p.regions[i]
+		if _, isAvoided := detours[r.name]; isAvoided && !r.excluded {
 			p.omit(r, Detour)
 		}
 	}
+}
+
+// takesDetours is false for a service with one primary, because a detour would send it some writes and then take them back.
+func (p *plan) takesDetours() bool {
+	return !p.policy.HasFixedOrder() && p.policy.Failback == nil && !publiczone.IsPublic(p.in.Service)
+}
+
+// TakesDetours reports whether the service may leave a silent region before the verdict.
+func (r *Resolution) TakesDetours() bool {
+	p := newPlan(r.in)
+	return p.takesDetours()
 }
 
 // RemoteRegions returns the regions that get traffic, and whose loss another region could make up for. It leaves out the region of the

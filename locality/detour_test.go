@@ -17,7 +17,7 @@ func (in Input) detours(d map[string]catalog.Detour) Input {
 }
 
 func TestDetourNeedsABetterRegion(t *testing.T) {
-	around := map[string]catalog.Detour{"eu-central": catalog.DetourAround}
+	around := map[string]catalog.Detour{"eu-central": {Around: true}}
 	twoRemote := func() Input {
 		return world("asia-east/a h", "eu-central/a h").policy(catalog.Policy{RegionOrder: []string{"eu-central"}})
 	}
@@ -28,7 +28,7 @@ func TestDetourNeedsABetterRegion(t *testing.T) {
 	}{
 		{"another region answers", twoRemote().detours(around), "asia-east"},
 		{"that one is silent too", twoRemote().detours(map[string]catalog.Detour{
-			"eu-central": catalog.DetourAround, "asia-east": catalog.NoDetourTo,
+			"eu-central": {Around: true}, "asia-east": {},
 		}), "eu-central"},
 		{"its endpoint fails its check", world("asia-east/a u", "eu-central/a h").detours(around), "eu-central"},
 		{"it is drilled", twoRemote().drill("d", "asia-east", 100).detours(around), "eu-central"},
@@ -49,7 +49,9 @@ func TestDetourLeavesNoTraceAndEmptiesNothing(t *testing.T) {
 		in := drawInput(t)
 		detours := map[string]catalog.Detour{}
 		for _, b := range in.Service.Backends {
-			detours[b.Region] = rapid.SampledFrom([]catalog.Detour{catalog.NoDetour, catalog.DetourAround, catalog.NoDetourTo}).Draw(t, b.Region)
+			if rapid.Bool().Draw(t, b.Region+" is avoided") {
+				detours[b.Region] = catalog.Detour{Around: rapid.Bool().Draw(t, b.Region)}
+			}
 		}
 		detoured := in.detours(detours)
 		if !maps.Equal(Availability(in), Availability(detoured)) || !reflect.DeepEqual(Safety(in), Safety(detoured)) {

@@ -22,7 +22,7 @@ var (
 	codeFailbackIncomplete = problem.Declare("failback-incomplete", problem.Warning, "Some traffic returns without its delay",
 		"A region has seen more failures than it can record, so some traffic returns without its delay.")
 	codeRegionFlapping = problem.Declare("region-flapping", problem.Warning, "Region is flapping",
-		"This replica has lost a region, or the path to it, three times within ten minutes.",
+		"This replica has lost a region, or the path to it, three times within ten minutes, or avoids a path that keeps failing.",
 		problem.Timeout, problem.OfPlace)
 )
 
@@ -38,22 +38,29 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 func (s *Snapshot) checkFlaps(facts *feature.Facts) (out []feature.Problem) {
 	for _, region := range slices.Sorted(maps.Keys(s.Outages)) {
 		recent := slices.DeleteFunc(slices.Clone(s.Outages[region]), func(t time.Time) bool { return facts.Now.Sub(t) > flapWindow })
-		if len(recent) < flapLimit {
-			continue
-		}
 		found := "it became unreachable from " + facts.Region
 		if region == facts.Region {
 			found = "it was cut off from all other regions"
+		}
+		var since time.Time
+		switch {
+		case len(recent) >= flapLimit:
+			found = fmt.Sprintf("%s %d times in the last %d minutes", found, len(recent), int(flapWindow.Minutes()))
+			since = recent[0]
+		case facts.Conditions.Detours[region].Flapping:
+			found = "the path from " + facts.Region + " keeps failing for a moment; traffic that can take a detour avoids it until it is steady"
+		default:
+			continue
 		}
 		out = append(out, feature.Problem{
 			Severity: feature.Warning,
 			Code:     codeRegionFlapping,
 			Subject:  "region " + region,
 			Expected: "a stable connection",
-			Found:    fmt.Sprintf("%s %d times in the last %d minutes", found, len(recent), int(flapWindow.Minutes())),
+			Found:    found,
 			Action: "look for restarts and for packet loss between the regions with: federator members; " +
 				"to keep traffic from following each flap, set failback.after in a ResolutionPolicy",
-			Since:   recent[0],
+			Since:   since,
 			Affects: feature.OfRegion(region),
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
 )
 
 var (
@@ -136,6 +137,18 @@ func TestFlapCounterCountsRecentOutages(t *testing.T) {
 	want := map[string][]time.Time{"east": {minute(3), minute(9)}, "west": {minute(6)}, "north": nil}
 	if diff := cmp.Diff(want, c.outages()); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// Outages that are too short for a verdict show only in the detours.
+func TestCheckReportsAPathThatFlaps(t *testing.T) {
+	cond := &catalog.Conditions{Region: "west", Reach: map[string]catalog.Reach{"west": 0, "east": 0, "north": 0}}
+	cond.Detours = map[string]catalog.Detour{"east": {Around: true, Flapping: true}, "north": {Around: true}}
+	var c flapCounter
+	c.step(cond, start)
+	problems := (&Snapshot{Outages: c.outages()}).checkFlaps(&feature.Facts{Region: "west", Conditions: cond, Now: start})
+	if len(problems) != 1 || problems[0].Code != codeRegionFlapping || problems[0].Subject != "region east" {
+		t.Errorf("got %+v, want only that east flaps", problems)
 	}
 }
 

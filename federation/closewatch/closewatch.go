@@ -4,7 +4,8 @@
 // watched region gets twenty heartbeats a second. One missing reply is a doubt: DNS answers that name the region wait, and some of
 // the endpoints in use are probed. A wrong doubt only delays a lookup. If those endpoints refuse, or nothing answers for 1.2 s
 // or more, a detour sends the traffic to the next locality. A wrong detour costs some calls a longer way, and leaves no trace. Only
-// the verdict of package reachability, which needs certainty, starts ramps, failback holds and alerts.
+// the verdict of package reachability, which needs certainty, starts ramps and failback holds. A detour lasts until the region answers
+// or has that verdict. Around a path that flaps it lasts until the path is steady, and package failback reports it.
 //
 // [verdict.Watch] has the thresholds. This package does the I/O.
 package closewatch
@@ -12,7 +13,6 @@ package closewatch
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,7 +28,7 @@ import (
 type Heartbeats interface {
 	// Beat sends a heartbeat to a region. Its reply must be passed to [Watcher.Replied].
 	Beat(region string)
-	// Refused notes that the region's endpoints in use have all refused a connection.
+	// Refused notes that an endpoint in use has refused a connection that it used to accept.
 	Refused(region string)
 	// Unheard returns for how long no replica of the local region has heard from each other region.
 	Unheard() map[string]time.Duration
@@ -50,8 +50,14 @@ type Watcher struct {
 
 	mu      sync.Mutex
 	regions map[string]*Region
-	// detours has the regions with a detour, each with the others that have not answered since its doubt began.
-	detours map[string][]string
+	detours map[string]detour
+}
+
+// detour is the detour around one region. The zero value means that there is none.
+type detour struct {
+	catalog.Detour
+	// unheard are the other regions that have not answered since the doubt began.
+	unheard []string
 }
 
 // New returns a Watcher that registers its metrics with r, unless that is nil.
@@ -59,7 +65,7 @@ func New(r prometheus.Registerer) *Watcher {
 	w := &Watcher{
 		started: make(chan struct{}, 1),
 		regions: map[string]*Region{},
-		detours: map[string][]string{},
+		detours: map[string]detour{},
 		stages: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "federator_region_reactions_total",
 			Help: "Doubts and detours that the silence of a region in use has begun.",
@@ -108,25 +114,25 @@ func (w *Watcher) Run(ctx context.Context) error {
 	}
 }
 
-// setDetour begins, updates or ends the detour around a region. unheard is ignored if it ends.
-func (w *Watcher) setDetour(region string, on bool, unheard []string) {
+// setDetour begins, updates or ends the detour around a region.
+func (w *Watcher) setDetour(region string, d detour) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.detours, region)
-	if on {
-		w.detours[region] = unheard
+	if d.Around {
+		w.detours[region] = d
 	}
 	var all map[string]catalog.Detour
 	if len(w.detours) > 0 {
 		all = map[string]catalog.Detour{}
 	}
-	for others := range maps.Values(w.detours) {
-		for _, other := range others {
-			all[other] = catalog.NoDetourTo
+	for _, d := range w.detours {
+		for _, other := range d.unheard {
+			all[other] = catalog.Detour{}
 		}
 	}
-	for name := range w.detours {
-		all[name] = catalog.DetourAround
+	for name, d := range w.detours {
+		all[name] = d.Detour
 	}
 	w.Catalog.SetDetours(all)
 }

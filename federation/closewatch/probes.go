@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/source/probe"
 )
@@ -23,14 +24,16 @@ type probes struct {
 	region  string
 	running *sync.WaitGroup
 	results chan result
-	// targets are the latest samples, the oldest first. One may be there several times.
+	// targets are the latest samples that have accepted a connection, the oldest first. One may be there several times. The silence
+	// or the refusal of any other endpoint may be a firewall's.
 	targets []*target
 }
 
 type target struct {
 	probe.Target
-	// proven is true once it has accepted a connection. Until then its silence or refusal may be a firewall's.
-	proven bool
+	// service is the name under which it was last used, and used is when.
+	service catalog.ServiceName
+	used    time.Time
 	// refused is when the latest probe began that it has refused.
 	refused time.Time
 }
@@ -47,19 +50,48 @@ func (p *probes) add(ctx context.Context, name catalog.ServiceName) {
 	if !found {
 		return
 	}
-	t := &target{Target: picked}
-	if i := slices.IndexFunc(p.targets, func(old *target) bool { return old.Target == picked }); i >= 0 {
-		t = p.targets[i]
-	}
-	// A new target replaces another that is unproven if it can, so that an outage does not take the proven ones away.
-	if len(p.targets) == samples {
-		replaced := max(0, slices.IndexFunc(p.targets, func(old *target) bool { return !old.proven }))
-		p.targets = slices.Delete(p.targets, replaced, replaced+1)
-	}
-	p.targets = append(p.targets, t)
-	if !t.proven {
+	t := &target{Target: picked, service: name, used: time.Now()}
+	if i := slices.IndexFunc(p.targets, func(old *target) bool { return old.Target == picked && old.service == name }); i >= 0 {
+		p.targets[i].used = t.used
+		p.keep(p.targets[i])
+	} else {
 		p.probe(ctx, t)
 	}
+}
+
+// keep adds a proven target. It replaces one whose service has a later sample if it can, so that a busy service leaves room for others.
+func (p *probes) keep(t *target) {
+	p.targets = slices.DeleteFunc(p.targets, func(old *target) bool { return time.Since(old.used) > idleAfter })
+	p.targets = append(p.targets, t)
+	if len(p.targets) <= samples {
+		return
+	}
+	replaced := 0
+	for i, old := range p.targets {
+		if slices.ContainsFunc(p.targets[i+1:], func(later *target) bool { return later.service == old.service }) {
+			replaced = i
+			break
+		}
+	}
+	p.targets = slices.Delete(p.targets, replaced, replaced+1)
+}
+
+// services returns those that have a target.
+func (p *probes) services() (names []catalog.ServiceName) {
+	for _, t := range p.targets {
+		names = lists.AppendNew(names, t.service)
+	}
+	return names
+}
+
+// detour returns the detour that the failure of all targets would justify. One service can fail by itself, as in a redeploy, so it
+// takes two to speak for the region.
+func (p *probes) detour() catalog.Detour {
+	services := p.services()
+	if len(services) == 1 {
+		return catalog.Detour{Around: true, Only: services[0]}
+	}
+	return catalog.Detour{Around: len(services) > 0}
 }
 
 func (p *probes) pick(name catalog.ServiceName) (t probe.Target, found bool) {
@@ -108,24 +140,21 @@ func (p *probes) probe(ctx context.Context, t *target) {
 	})
 }
 
-// note records a result, and reports whether it shows that the region is alive.
-func (p *probes) note(r result) bool {
-	switch {
-	case r.err == nil:
-		r.target.proven = true
+// note records a result, and reports whether a proven target has refused.
+func (p *probes) note(r result) (refused bool) {
+	switch isProven := slices.Contains(p.targets, r.target); {
+	case r.err == nil && !isProven:
+		p.keep(r.target)
 	case errors.Is(r.err, syscall.ECONNREFUSED):
 		r.target.refused = r.began
+		return isProven
 	case probe.IsInconclusive(r.err): // the fault is on this machine, so the target must be proven again
-		r.target.proven = false
+		p.targets = slices.DeleteFunc(p.targets, func(t *target) bool { return t == r.target })
 	}
-	return r.err == nil
+	return false
 }
 
-func (p *probes) anyProven() bool {
-	return slices.ContainsFunc(p.targets, func(t *target) bool { return t.proven })
-}
-
-// allRefuseSince reports whether there are proven targets, and each has refused a probe that began after a given time.
+// allRefuseSince reports whether there are targets, and each has refused a probe that began after a given time.
 func (p *probes) allRefuseSince(since time.Time) bool {
-	return p.anyProven() && !slices.ContainsFunc(p.targets, func(t *target) bool { return t.proven && !t.refused.After(since) })
+	return len(p.targets) > 0 && !slices.ContainsFunc(p.targets, func(t *target) bool { return !t.refused.After(since) })
 }

@@ -15,9 +15,9 @@ import (
 const (
 	// idleAfter is how long a region is watched after its last use.
 	idleAfter = 30 * time.Second
-	// sampleEvery is how often the watch takes a service that is in use, to probe one of its endpoints.
+	// sampleEvery is how often the watch takes a few services that are in use, to probe an endpoint of each.
 	sampleEvery = time.Second
-	// probeEvery is the interval between the rounds of probes during a doubt.
+	// probeEvery is the interval between the rounds of probes during a doubt. After that it is sampleEvery.
 	probeEvery = 100 * time.Millisecond
 	// maxBeatsPerSecond limits a replica's heartbeats to all watched regions together.
 	maxBeatsPerSecond = 100
@@ -27,37 +27,56 @@ const (
 type Region struct {
 	watcher *Watcher
 	name    string
-	// used holds a service that is in use. hasSample is true while the watch wants no further one.
+	// used holds services that are in use. offered has those that were put there in the current sampleEvery.
 	used           chan catalog.ServiceName
-	hasSample      atomic.Bool
+	offered        atomic.Pointer[[]catalog.ServiceName]
 	replied, broke chan struct{}
-	// doubt holds a channel from the beginning of a doubt, until that and any detour have ended.
-	doubt        atomic.Pointer[chan struct{}]
+	// doubt is nil unless the region is in doubt. refuses is true while all its sampled endpoints refuse connections.
+	doubt        atomic.Pointer[doubt]
+	refuses      atomic.Bool
 	hasGoroutine atomic.Bool
+}
+
+type doubt struct {
+	// detour is the one that may follow.
+	detour catalog.Detour
+	ended  chan struct{}
 }
 
 func newRegion(w *Watcher, name string) *Region {
 	return &Region{
 		watcher: w, name: name,
-		used: make(chan catalog.ServiceName, 1), replied: make(chan struct{}, 1), broke: make(chan struct{}, 1),
+		used: make(chan catalog.ServiceName, samples), replied: make(chan struct{}, 1), broke: make(chan struct{}, 1),
 	}
 }
 
 // Use notes that a client was sent to the service's endpoints in this region. It is cheap enough for every DNS query.
 func (r *Region) Use(service catalog.ServiceName) {
-	if r.hasSample.Load() || r.hasSample.Swap(true) {
+	var offered []catalog.ServiceName
+	old := r.offered.Load()
+	if old != nil {
+		offered = *old
+	}
+	if len(offered) == samples || slices.Contains(offered, service) {
 		return
 	}
-	r.used <- service // only one caller gets here until the watch has taken the value
+	if !r.offered.CompareAndSwap(old, new(append(slices.Clip(offered), service))) {
+		return
+	}
+	select {
+	case r.used <- service:
+	default: // the watch is behind, and has enough samples
+	}
 	if !r.hasGoroutine.Load() {
 		wait.Wake(r.watcher.started)
 	}
 }
 
-// Doubt returns nil if the region has answered recently, and otherwise a channel that is closed when the doubt has ended.
-func (r *Region) Doubt() <-chan struct{} {
-	if ended := r.doubt.Load(); ended != nil {
-		return *ended
+// Doubt returns nil unless the region is in doubt and the service may soon leave it, and otherwise a channel that is closed when the
+// doubt has ended. A service that takes no detour leaves at the verdict, which is near only after a refusal.
+func (r *Region) Doubt(service catalog.ServiceName, takesDetours bool) <-chan struct{} {
+	if d := r.doubt.Load(); d != nil && d.detour.Moves(service) && (takesDetours || r.refuses.Load()) {
+		return d.ended
 	}
 	return nil
 }
@@ -67,13 +86,11 @@ type watch struct {
 	*Region
 	silence verdict.Watch
 	probes  probes
-	stage   verdict.Stage
-	// unheard are the regions to which the current detour must not lead.
-	unheard []string
+	detour  detour
 	// advanced is the running time up to which silence has counted.
 	advanced time.Duration
 	// These are the times of the latest event of each kind.
-	probed, sampled, evidence time.Time
+	probed, sampled, needed, evidence time.Time
 }
 
 // run watches the region whenever it is in use, until ctx ends.
@@ -94,7 +111,7 @@ func (r *Region) run(ctx context.Context) {
 	}
 }
 
-// follow watches the region until it has not been used for idleAfter.
+// follow watches the region until it has had neither a use nor a detour for idleAfter.
 func (w *watch) follow(ctx context.Context, first catalog.ServiceName) {
 	ctx, endProbes := context.WithCancel(ctx)
 	defer endProbes()
@@ -107,11 +124,11 @@ func (w *watch) follow(ctx context.Context, first catalog.ServiceName) {
 	drain(w.broke)
 	w.probes.targets = nil
 	w.sample(ctx, first)
-	wantsSample := false
+	reopened := time.Now()
 	beat := time.After(0)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for time.Since(w.sampled) < idleAfter {
+	for time.Since(w.needed) < idleAfter {
 		var event func()
 		select {
 		case <-ctx.Done():
@@ -128,16 +145,15 @@ func (w *watch) follow(ctx context.Context, first catalog.ServiceName) {
 			event = func() { w.noteResult(r) }
 		case service := <-w.used:
 			w.sample(ctx, service)
-			wantsSample = false
 		}
 		// A starved process can run while this goroutine does not. It has then sent no heartbeats, so that silence is its own.
 		w.silence.Advance(min(w.advance(running), 2*w.beatInterval()))
 		if event != nil {
 			event()
 		}
-		if !wantsSample && time.Since(w.sampled) >= sampleEvery {
-			wantsSample = true
-			w.hasSample.Store(false)
+		if time.Since(reopened) >= sampleEvery {
+			reopened = time.Now()
+			w.offered.Store(nil)
 		}
 		timer.Reset(w.act(ctx))
 	}
@@ -151,8 +167,12 @@ func drain(signal chan struct{}) {
 }
 
 func (w *watch) sample(ctx context.Context, service catalog.ServiceName) {
-	w.sampled = time.Now()
-	w.probes.add(ctx, service)
+	w.needed = time.Now()
+	// Once each target has another service, further samples only keep them fresh, and one at a time is enough.
+	if len(w.probes.services()) < samples || time.Since(w.sampled) >= sampleEvery {
+		w.sampled = w.needed
+		w.probes.add(ctx, service)
+	}
 }
 
 // beatInterval grows when many regions are watched.
@@ -188,12 +208,14 @@ func (w *watch) vouch(at time.Time) {
 }
 
 func (w *watch) noteResult(r result) {
-	switch isEvidence := w.probes.note(r); {
-	case isEvidence:
+	if w.probes.note(r) {
+		w.watcher.Heartbeats.Refused(w.name) // if other endpoints answer, only the verdict moves this one's traffic
+	}
+	switch {
+	case r.err == nil:
 		w.vouch(r.began)
 	case w.probes.allRefuseSince(w.evidence):
 		w.silence.Refuse()
-		w.watcher.Heartbeats.Refused(w.name)
 	}
 }
 
@@ -206,43 +228,60 @@ func (w *watch) act(ctx context.Context) time.Duration {
 			w.vouch(now.Add(-age))
 		}
 	}
-	isOut := w.silence.NeedsProbes() && w.watcher.Catalog.Conditions().Reach[w.name] == catalog.Out
-	if w.silence.NeedsProbes() && !isOut && now.Sub(w.probed) >= probeEvery {
+	isJudged := w.silence.NeedsProbes() && w.hasVerdict()
+	interval := probeEvery
+	if w.silence.IsOverdue() {
+		interval = sampleEvery
+	}
+	if w.silence.NeedsProbes() && !isJudged && now.Sub(w.probed) >= interval {
 		w.probed = now
 		w.probes.start(ctx)
 	}
-	if isOut {
-		w.enter(verdict.Calm) // the verdict has taken over
+	if isJudged {
+		w.enter(verdict.Calm)
 	} else {
-		w.enter(w.silence.Stage(w.probes.anyProven()))
+		w.enter(w.silence.Stage(len(w.probes.targets) > 0))
 	}
 	return w.silence.UntilChange(sampleEvery)
 }
 
+// hasVerdict reports whether package reachability has taken over. The state ControlPlaneLost may be older than this silence, or come
+// from another cluster, so the sweeps first get the time to withdraw the endpoints that have failed.
+func (w *watch) hasVerdict() bool {
+	reach, exists := w.watcher.Catalog.Conditions().Reach[w.name]
+	return !exists || reach == catalog.Out || reach == catalog.ControlPlaneLost && w.silence.IsOverdue()
+}
+
 // enter tells the catalog and the waiting queries of a stage. A detour is in the catalog before its doubt can end, and leaves it first.
 func (w *watch) enter(stage verdict.Stage) {
-	before := w.stage
-	w.stage = stage
-	if before == verdict.Calm && stage != verdict.Calm {
-		w.doubt.Store(new(make(chan struct{})))
+	inDoubt := stage != verdict.Calm && w.silence.InDoubt()
+	w.refuses.Store(w.probes.allRefuseSince(w.evidence))
+	if inDoubt && w.doubt.Load() == nil {
+		w.doubt.Store(&doubt{detour: w.probes.detour(), ended: make(chan struct{})})
 		w.watcher.stages.WithLabelValues(w.name, "doubt").Inc()
 	}
+	var next detour
+	if stage == verdict.Detour {
+		w.needed = time.Now() // no client is sent to the region now, although they would be
+		next.Detour = catalog.Detour{Around: true, Flapping: true}
+		if !w.silence.IsFlapping() {
+			next = detour{w.probes.detour(), w.unheardRegions()}
+		}
+	}
+	if next.Detour != w.detour.Detour || !slices.Equal(next.unheard, w.detour.unheard) {
+		w.watcher.setDetour(w.name, next)
+	}
 	switch {
-	case stage == verdict.Detour:
-		if unheard := w.unheardRegions(); before != stage || !slices.Equal(unheard, w.unheard) {
-			w.unheard = unheard
-			w.watcher.setDetour(w.name, true, unheard)
-		}
-		if before != stage {
-			w.watcher.stages.WithLabelValues(w.name, "detour").Inc()
-			w.watcher.Log.Warn("a region in use does not answer; its traffic takes a detour", "peer", w.name, "silence", w.silence.Silence())
-		}
-	case before == verdict.Detour:
-		w.watcher.setDetour(w.name, false, nil)
+	case next.Around && !w.detour.Around:
+		w.watcher.stages.WithLabelValues(w.name, "detour").Inc()
+		w.watcher.Log.Warn("a region in use does not answer; its traffic takes a detour",
+			"peer", w.name, "silence", w.silence.Silence(), "flapping", next.Flapping)
+	case w.detour.Around && !next.Around:
 		w.watcher.Log.Info("the detour around a region has ended", "peer", w.name)
 	}
-	if before != verdict.Calm && stage == verdict.Calm {
-		close(*w.doubt.Swap(nil))
+	w.detour = next
+	if !inDoubt && w.doubt.Load() != nil {
+		close(w.doubt.Swap(nil).ended)
 	}
 }
 

@@ -44,9 +44,12 @@ func (w *Watcher) useSubscribed(ctx context.Context) {
 			}
 		}
 		for region, services := range using {
-			for name := range services { // any one
+			used := 0
+			for name := range services { // any few
 				w.Region(region).Use(name)
-				break
+				if used++; used == samples {
+					break
+				}
 			}
 		}
 		if !wait.Poll(ctx, sampleEvery) || !w.HasSubscribers() {

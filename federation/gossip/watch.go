@@ -25,7 +25,7 @@ func (o *observer) beat(now time.Duration, wallNanos int64, region string) (d di
 	return o.dispatch(now, wallNanos, r.pick(now, o.lastHeard(r))), true
 }
 
-// Refused notes that a region's endpoints in use have all refused a connection. That brings the verdict on a silent region forward.
+// Refused notes that an endpoint in use in the region has refused a connection. That brings the verdict on a silent region forward.
 func (g *Gossip) Refused(region string) {
 	now, _ := g.readClocks()
 	g.observer.mu.Lock()

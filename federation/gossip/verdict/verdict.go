@@ -54,7 +54,7 @@ type Link struct {
 	BackSent, BackAnswered int
 	// Synced is true if the replication stream of the region has caught up.
 	Synced bool
-	// Refuses is true if the region's endpoints in use have refused a connection since the last evidence.
+	// Refuses is true if an endpoint in use in the region has refused a connection since the last evidence.
 	Refuses bool
 }
 

@@ -14,7 +14,8 @@ const (
 	Calm Stage = iota
 	// Doubt delays the DNS answers that name the region, and probes its endpoints.
 	Doubt
-	// Detour sends the traffic to the next locality. It is recorded nowhere, and ends with the first sign of life.
+	// Detour sends the traffic to the next locality. It is recorded nowhere, and ends with the first sign of life, unless
+	// the path flaps.
 	Detour
 )
 
@@ -34,16 +35,29 @@ const (
 	// vouchLasts is how long other evidence than a heartbeat's reply keeps a region calm. It is renewed from renewVouch on.
 	vouchLasts = time.Second
 	renewVouch = vouchLasts / 2
-	// handOver is the silence after which the verdict and the probes of each endpoint have taken over.
+	// handOver is the silence after which a verdict is overdue. A doubt ends then, and a detour does not.
 	handOver = 5 * time.Second
+	// A silence of minOutage is more than loss or jitter, and earns the path no patience. If it has also used up half of the
+	// patience, it is an outage. A path flaps from its flapLimit'th outage, until it has had none for steadyAfter.
+	minOutage   = minPatience / 2
+	flapLimit   = 3
+	steadyAfter = 30 * time.Second
 )
+
+// path is what the silences that have ended by themselves show about the way to a region.
+type path struct {
+	// worst is the longest recent gap. A path with loss or jitter gets more patience.
+	worst time.Duration
+	// outages counts those since the path was last steady, and sinceOutage is the age of the latest.
+	outages     int
+	sinceOutage time.Duration
+}
 
 // Watch follows the silence of one region. It counts only the time in which this process runs. The zero value is ready to use.
 type Watch struct {
+	path
 	// silence is the time since the last evidence.
 	silence time.Duration
-	// worst is the longest recent silence that has ended by itself. It describes the path, and a bad path gets more patience.
-	worst time.Duration
 	// replied is false until the first reply, whose delay is the region's distance and not a gap.
 	replied bool
 	// vouched is true if the last evidence was not a reply. Then the replicas are probably lost, but not the workloads.
@@ -55,7 +69,7 @@ type Watch struct {
 // Restart begins to watch again after a time without frequent heartbeats. It keeps what is known about the path.
 func (w *Watch) Restart(idle time.Duration) {
 	w.forget(idle)
-	*w = Watch{worst: w.worst}
+	*w = Watch{path: w.path}
 }
 
 // Advance lets running time pass.
@@ -66,6 +80,10 @@ func (w *Watch) Advance(d time.Duration) {
 
 func (w *Watch) forget(d time.Duration) {
 	w.worst = time.Duration(float64(w.worst) * math.Exp2(-d.Seconds()/halfLife.Seconds()))
+	w.sinceOutage += d
+	if w.sinceOutage >= steadyAfter {
+		w.outages = 0
+	}
 }
 
 // Silence returns the running time since the last evidence.
@@ -74,23 +92,28 @@ func (w *Watch) Silence() time.Duration { return w.silence }
 // Reply notes the reply to a heartbeat.
 func (w *Watch) Reply() {
 	w.learn(w.silence)
-	*w = Watch{worst: w.worst, replied: true}
+	*w = Watch{path: w.path, replied: true}
 }
 
 // Vouch notes that an endpoint has accepted a connection, or that another replica has heard the region. age is how long ago the
 // connection was begun, or the region heard. It reports whether that counts. Evidence from the first moments of a silence does not,
 // because it may have left the region before the fault.
 func (w *Watch) Vouch(age time.Duration) bool {
-	if !w.NeedsProbes() && w.silence < handOver || w.silence-age < minDoubt-doubtSlack && !w.suspected {
+	if !w.NeedsProbes() || w.silence-age < minDoubt-doubtSlack && !w.suspected {
 		return false
 	}
 	w.learn(w.silence - age - Beat) // so the first probe of a doubt teaches nothing
-	*w = Watch{silence: age, worst: w.worst, replied: w.replied, vouched: true}
+	*w = Watch{silence: age, path: w.path, replied: w.replied, vouched: true}
 	return true
 }
 
 func (w *Watch) learn(gap time.Duration) {
-	if w.replied && !w.vouched && gap < patienceFactor*maxWorst {
+	switch {
+	case !w.replied, w.vouched, w.silence >= patienceFactor*maxWorst: // the verdict deals with long outages
+	case w.silence >= max(minOutage, patienceFactor*w.worst/2) && !w.refused:
+		w.outages++
+		w.sinceOutage = 0
+	case gap < minOutage:
 		w.worst = max(w.worst, min(gap, maxWorst))
 	}
 }
@@ -104,18 +127,27 @@ func (w *Watch) Refuse() { w.refused = true }
 // Stage returns the stage. Only a probe that has worked before can prove a loss: behind a firewall, a paused replica looks the same.
 func (w *Watch) Stage(hasProvenProbe bool) Stage {
 	switch {
-	case w.silence < w.doubtFrom() && !w.suspected, w.silence >= handOver:
-		return Calm
-	case hasProvenProbe && (w.refused || w.silence >= w.detourFrom()):
+	case hasProvenProbe && (w.IsFlapping() || w.isLate() && (w.refused || w.silence >= w.detourFrom())):
 		return Detour
+	case w.InDoubt():
+		return Doubt
 	}
-	return Doubt
+	return Calm
 }
 
+func (w *Watch) isLate() bool { return w.suspected || w.silence >= w.doubtFrom() }
+
+// InDoubt reports whether an answer that names the region is worth delaying. That continues into a detour.
+func (w *Watch) InDoubt() bool { return w.isLate() && !w.IsOverdue() }
+
+// IsOverdue reports whether the silence has lasted longer than a verdict usually takes.
+func (w *Watch) IsOverdue() bool { return w.silence >= handOver }
+
+// IsFlapping reports whether the path keeps failing.
+func (w *Watch) IsFlapping() bool { return w.outages >= flapLimit }
+
 // NeedsProbes reports whether the endpoints should be probed now.
-func (w *Watch) NeedsProbes() bool {
-	return (w.suspected || w.silence >= w.probesFrom()) && w.silence < handOver
-}
+func (w *Watch) NeedsProbes() bool { return w.suspected || w.silence >= w.probesFrom() }
 
 // UntilChange returns how much more silence changes the result of Stage or NeedsProbes, or at most limit.
 func (w *Watch) UntilChange(limit time.Duration) time.Duration {

@@ -44,7 +44,7 @@ func TestWatchStages(t *testing.T) {
 		{name: "a good path", history: gap(Beat), doubt: 80 * ms, detour: 1200 * ms},
 		{name: "no probe has ever worked", history: gap(Beat), unproven: true, doubt: 80 * ms, detour: Never},
 		{name: "a path with gaps", history: gap(300 * ms), doubt: 325 * ms, detour: 2340 * ms},
-		{name: "a link that has just flapped", history: gap(2 * time.Second), doubt: 448 * ms, detour: 3275 * ms},
+		{name: "a link that has just flapped", history: gap(2 * time.Second), doubt: 80 * ms, detour: 1200 * ms},
 		{name: "an outage that had a verdict", history: gap(10 * time.Second), doubt: 80 * ms, detour: 1200 * ms},
 		{name: "a broken stream", history: (*Watch).Suspect, doubt: 0, detour: 1200 * ms},
 		{name: "endpoints that refuse", history: (*Watch).Refuse, doubt: Never, detour: 80 * ms},
