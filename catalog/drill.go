@@ -191,6 +191,8 @@ type Drill struct {
 	WatchAfter Duration `json:"watchAfter,omitempty"`
 	// CloseConnections makes machines close their kept connections, as the field of [Policy] does.
 	CloseConnections bool `json:"closeConnections,omitempty"`
+	// CloseAllAfter is how long after the ramp machines also close the connections on which a call may be under way. Zero is never.
+	CloseAllAfter Duration `json:"closeAllAfter,omitempty"`
 	// Forced is true if the operator started the drill although its plan was unsafe. Safety rules do not abort it, but it still
 	// never leaves a service without endpoints.
 	Forced bool    `json:"forced,omitempty"`

@@ -60,13 +60,22 @@ func ValidateDrill(d Drill) error {
 	}
 	errs = append(errs, d.faultErrors()...)
 	errs = append(errs, d.Calls.validate())
-	if d.CloseConnections && d.Kind != DrillEvacuate {
+	errs = append(errs, ValidateCloseAllAfter(d.CloseAllAfter, d.Shape))
+	if (d.CloseConnections || d.CloseAllAfter > 0) && d.Kind != DrillEvacuate {
 		errs = append(errs, errors.New("closeConnections: only a drill of the kind evacuate moves connections"))
 	}
 	if after := time.Duration(d.WatchAfter); after < 0 || after > MaxWatchAfter {
 		errs = append(errs, fmt.Errorf("watchAfter: expected at most %s, found %s", MaxWatchAfter, after))
 	}
 	return errors.Join(append(errs, validateDrillFields(d.Kind, d.Scope, d.Shape, d.Objective, d.Alarms)...)...)
+}
+
+// ValidateCloseAllAfter refuses a deadline for connections that would not come before the traffic returns.
+func ValidateCloseAllAfter(after Duration, shape Shape) error {
+	if after < 0 || after > 0 && after >= shape.Hold {
+		return fmt.Errorf("closeAllAfter: expected less than the %s between the ramp and the return, found %s", shape.Hold, after)
+	}
+	return nil
 }
 
 // validateDrillFields checks what drills and schedules have in common.

@@ -217,6 +217,8 @@ type Evacuation struct {
 	Forced bool `json:"forced,omitempty"`
 	// CloseConnections makes machines close their kept connections, as the field of [Policy] does.
 	CloseConnections bool `json:"closeConnections,omitempty"`
+	// CloseAllAfter is as in [Drill].
+	CloseAllAfter Duration `json:"closeAllAfter,omitempty"`
 }
 
 // Until is when the evacuation ends by the wall clock of the region it began in.

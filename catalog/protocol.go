@@ -12,8 +12,10 @@ func (k ObjectKind) ProtocolFor(spec []byte) int {
 	if k == "machine" && hasMachineScope(spec) { // a machine's join token
 		return raftprotocol.Machines
 	}
-	if (k == KindEvacuation || k == KindScopedEvacuation) && closesConnections(spec) {
-		return raftprotocol.KeptConnections
+	if k == KindEvacuation || k == KindScopedEvacuation {
+		if required := closingProtocol(spec); required > 0 {
+			return required
+		}
 	}
 	// kindindex lists the protocol that each field requires. A cluster's policy has an operator's fields, under the key "policy".
 	if k == KindClusterPolicy {
@@ -43,7 +45,18 @@ func (k ObjectKind) Protocol() int {
 	return kindindex.Stored[string(k)].Protocol
 }
 
-func closesConnections(evacuation []byte) bool {
-	var e struct{ CloseConnections bool }
-	return json.Unmarshal(evacuation, &e) == nil && e.CloseConnections
+// closingProtocol returns the protocol that an evacuation requires for closing connections, or zero.
+func closingProtocol(evacuation []byte) int {
+	var e struct {
+		CloseConnections bool
+		CloseAllAfter    Duration
+	}
+	switch {
+	case json.Unmarshal(evacuation, &e) != nil:
+	case e.CloseAllAfter != 0:
+		return raftprotocol.Draining
+	case e.CloseConnections:
+		return raftprotocol.KeptConnections
+	}
+	return 0
 }

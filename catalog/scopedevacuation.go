@@ -49,6 +49,8 @@ type ScopedEvacuation struct {
 	Forced bool `json:"forced,omitempty"`
 	// CloseConnections makes machines close their kept connections, as the field of [Policy] does.
 	CloseConnections bool `json:"closeConnections,omitempty"`
+	// CloseAllAfter is as in [Drill].
+	CloseAllAfter Duration `json:"closeAllAfter,omitempty"`
 }
 
 // Until is when all traffic has returned, by the wall clock of the writer.

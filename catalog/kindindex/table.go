@@ -80,6 +80,7 @@ var Stored = map[string]Entry{
 	"ingressgateway": {Kind: "Gateway", Protocol: 13, Ingress: true},
 	"listenerset":    {Kind: "ListenerSet", Protocol: 13, Ingress: true},
 	"maintenance": {Kind: "Maintenance", Protocol: 0, Fields: Fields{
+		"closeAllAfter":    24,
 		"closeConnections": 22,
 	}},
 	"namespacepolicy": {Kind: "NamespacePolicy", Protocol: 17},

@@ -61,7 +61,9 @@ const (
 	// SignedVersions added the signature of each version of an object, the expiry of tombstones, unconfirmed objects of old backups,
 	// and the history of applied services. A region uses it as soon as every replica of the federation supports it.
 	SignedVersions = 23
+	// Draining added closeAllAfter.
+	Draining = 24
 
 	// Newest is the highest protocol that this build understands.
-	Newest = SignedVersions
+	Newest = Draining
 )

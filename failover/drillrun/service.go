@@ -140,7 +140,8 @@ func (s *Service) drillOf(ctx context.Context, spec []byte) (catalog.Drill, erro
 	}
 	// The caller may set only these fields.
 	d = catalog.Drill{ID: d.ID, Kind: d.Kind, Scope: d.Scope, Shape: d.Shape, Fault: d.Fault, Objective: d.Objective, Forced: d.Forced,
-		Calls: d.Calls, WatchAfter: d.WatchAfter, CloseConnections: d.CloseConnections, Alarms: d.Alarms, Reason: d.Reason}
+		Calls: d.Calls, WatchAfter: d.WatchAfter, CloseConnections: d.CloseConnections, CloseAllAfter: d.CloseAllAfter,
+		Alarms: d.Alarms, Reason: d.Reason}
 	s.coordinate(ctx, &d)
 	if d.ID == "" {
 		id, err := s.newDrillID(d.Scope.Region)

@@ -38,6 +38,9 @@ func describeRegion(facts *feature.Facts, e catalog.Evacuation, o *catalog.Objec
 	info.Reason = e.Reason
 	info.Forced = e.Forced
 	info.CloseConnections = e.CloseConnections
+	if e.CloseAllAfter > 0 {
+		info.CloseAllAfter = durationpb.New(time.Duration(e.CloseAllAfter))
+	}
 	info.Meta = objectapi.MetaOf(o)
 	info.NotFollowedBy = unreachableRegions(facts)
 	return info
@@ -48,6 +51,9 @@ func describeScoped(facts *feature.Facts, e *catalog.ActiveEvacuation) *pb.Evacu
 	info.Reason = e.Reason
 	info.Forced = e.Forced
 	info.CloseConnections = e.CloseConnections
+	if e.CloseAllAfter > 0 {
+		info.CloseAllAfter = durationpb.New(time.Duration(e.CloseAllAfter))
+	}
 	info.Meta = objectapi.MetaOf(e.Object)
 	info.NotFollowedBy = unreachableRegions(facts)
 	info.Scope = &pb.EvacuationScope{

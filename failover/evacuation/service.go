@@ -112,6 +112,7 @@ func (s *Service) startRegion(ctx context.Context, wanted catalog.ScopedEvacuati
 		Reason:           wanted.Reason,
 		Forced:           wanted.Forced,
 		CloseConnections: wanted.CloseConnections,
+		CloseAllAfter:    wanted.CloseAllAfter,
 	}
 	o, err := s.replace(ctx, wanted.Scope, catalog.KindEvacuation, e)
 	if err != nil {
@@ -156,7 +157,14 @@ func (s *Service) parse(r *evacuationpb.StartRequest) (e catalog.ScopedEvacuatio
 	e.Since = e.Started
 	e.Reason = r.GetReason()
 	e.Forced = r.GetForce()
-	e.CloseConnections = r.GetCloseConnections()
+	e.CloseAllAfter = catalog.Duration(r.GetCloseAllAfter().AsDuration())
+	e.CloseConnections = r.GetCloseConnections() || e.CloseAllAfter > 0
+	if err := catalog.ValidateCloseAllAfter(e.CloseAllAfter, e.Shape); err != nil {
+		return e, apierror.Invalid("%v", err)
+	}
+	if e.CloseAllAfter > 0 && e.Target < locality.Unit {
+		return e, apierror.Invalid("only an evacuation of 100 percent can close all connections, found %d percent", r.GetPercent())
+	}
 	if _, exists := s.current(e.Scope); exists { // its endpoints may be gone during the work
 		return e, nil
 	}

@@ -33,6 +33,9 @@ type StartDrill struct {
 func (*StartDrill) kind() Type { return TypeStartDrill }
 
 func (s *StartDrill) requiredProtocol() int {
+	if s.Drill.CloseAllAfter != 0 {
+		return raftprotocol.Draining
+	}
 	if s.Drill.CloseConnections {
 		return raftprotocol.KeptConnections
 	}

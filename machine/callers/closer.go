@@ -5,19 +5,18 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/mesh/sockets"
 )
 
 const (
-	// leastIdle is how long a connection must have been idle after a response.
-	leastIdle = 20 * time.Millisecond
-	// surelyIdle is how long it must have been idle if it is unknown whether a request or a response came last.
-	surelyIdle = 5 * time.Second
 	// spreadOver is the shortest time in which all connections are closed, so that the standby does not get all handshakes at once.
 	spreadOver = 2 * time.Second
 	// closeEvery is the mean time between two attempts, each of which looks at up to maxAttempts connections.
@@ -31,6 +30,9 @@ type closer struct {
 	// orders are the shares that are not yet in effect, because resolvers may still have earlier answers.
 	orders []timedShare
 	share  uint32
+	// allAfter is the operator's deadline, which counts from ordered.
+	allAfter time.Duration
+	ordered  time.Time
 	// began is when the first share took effect, and initial the number of connections then.
 	began   time.Time
 	initial int
@@ -53,6 +55,10 @@ func (c *closer) follow(o lease.Order, ttl time.Duration, now time.Time) {
 	if o.Close == 0 {
 		*c = closer{}
 		return
+	}
+	if o.CloseAllAfter != c.allAfter {
+		c.allAfter = o.CloseAllAfter
+		c.ordered = now
 	}
 	latest := c.share
 	if n := len(c.orders); n > 0 {
@@ -97,7 +103,7 @@ func (c *closer) surplus(l *ledger, now time.Time) int {
 // hasWork reports whether [closer.step] may have anything to do before the next list.
 func (c *closer) hasWork() bool { return len(c.orders) > 0 || len(c.queue) > 0 && c.err == nil }
 
-// step closes the connections that are due and between two calls. It returns their number.
+// step closes the connections that are due, and between two calls or overdue. It returns their number.
 func (c *closer) step(l *ledger, now time.Time) (closed int) {
 	surplus := c.surplus(l, now)
 	for range min(len(c.queue), maxAttempts) {
@@ -116,7 +122,7 @@ func (c *closer) step(l *ledger, now time.Time) (closed int) {
 			continue
 		}
 		l.observe(current, time.Now())
-		isDue := isBetweenCalls(next)
+		isDue := next.doubt == noDoubt || c.isOverdue(next, now)
 		if isDue && c.searched.Before(next.noticed) {
 			c.searched = time.Now()
 			c.files = sockets.FindFiles()
@@ -142,16 +148,20 @@ func closeConnection(s sockets.TCP, f sockets.File) error {
 	return nil
 }
 
-// isBetweenCalls reports whether the server has spoken last, and the connection has been idle since.
-//
-// The kernel's clock has steps of up to 10 ms, so a request and a response often have the same time. That may be a quick response,
-// or a new request that waits for a slow one. A request that waits gets an acknowledgement of its own, which tells them apart.
-func isBetweenCalls(c *connection) bool {
-	switch {
-	case c.Unread > 0 || c.Unsent > 0 || c.Idle() < leastIdle:
-		return false
-	case c.SinceSent != c.SinceReceived:
-		return c.SinceSent < c.SinceReceived
+// isOverdue reports whether the operator's deadline has passed. A client that has come back gets the same time for its calls.
+func (c *closer) isOverdue(k *connection, now time.Time) bool {
+	return c.allAfter > 0 && now.Sub(wait.Latest(c.ordered, k.opened)) >= c.allAfter
+}
+
+// leftOpen returns the callers with a connection that is due but in doubt, and the most lasting reason.
+func (c *closer) leftOpen(l *ledger) map[netip.Addr]arrivalspb.Doubt {
+	reasons := map[netip.Addr]arrivalspb.Doubt{}
+	if c.share == locality.Unit {
+		for _, k := range l.connections {
+			if !k.opened.After(c.began) {
+				reasons[k.Remote.Addr()] = max(reasons[k.Remote.Addr()], k.doubt)
+			}
+		}
 	}
-	return c.Idle() >= surelyIdle || c.Idle() > c.AckDelay+leastIdle && c.AcksSent == c.acksBefore
+	return reasons
 }

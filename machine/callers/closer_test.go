@@ -2,33 +2,73 @@ package callers
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/mesh/sockets"
 )
 
-func TestIsBetweenCalls(t *testing.T) {
-	const ms = time.Millisecond
+// An event is data from the client or the server, or an acknowledgement of its own, at a time in milliseconds.
+type event struct {
+	at                int
+	request, response uint64
+	ack               uint32
+}
+
+func TestConnectionIsInDoubtUnlessAResponseCameLast(t *testing.T) {
+	const busy, unanswered, noResponse = arrivalspb.Doubt_DOUBT_BUSY, arrivalspb.Doubt_DOUBT_UNANSWERED, arrivalspb.Doubt_DOUBT_NO_RESPONSE
+	tls := []event{{0, 500, 2000, 1}, {4, 300, 0, 0}, {8, 0, 600, 0}} // the request comes with the client's last message
+	later := func(events ...event) []event { return slices.Concat(tls, []event{{12, 0, 200, 0}}, events) }
 	for name, test := range map[string]struct {
-		socket sockets.TCP
-		want   bool
+		protocol string
+		events   []event
+		want     arrivalspb.Doubt
 	}{
-		"after a response":                   {sockets.TCP{SinceSent: 20 * ms, SinceReceived: 24 * ms}, true},
-		"too soon after it":                  {sockets.TCP{SinceSent: 16 * ms, SinceReceived: 24 * ms}, false},
-		"a request waits":                    {sockets.TCP{SinceSent: time.Hour, SinceReceived: time.Minute}, false},
-		"a request is unread":                {sockets.TCP{SinceSent: 50 * ms, SinceReceived: 60 * ms, Unread: 1}, false},
-		"a response is under way":            {sockets.TCP{SinceSent: 50 * ms, SinceReceived: 60 * ms, Unsent: 1}, false},
-		"a quick response":                   {sockets.TCP{SinceSent: 70 * ms, SinceReceived: 70 * ms, AckDelay: 40 * ms}, true},
-		"a request right after a response":   {sockets.TCP{SinceSent: 70 * ms, SinceReceived: 70 * ms, AckDelay: 40 * ms, AcksSent: 1}, false},
-		"its acknowledgement may still come": {sockets.TCP{SinceSent: 30 * ms, SinceReceived: 30 * ms, AckDelay: 40 * ms}, false},
-		"idle for long":                      {sockets.TCP{SinceSent: time.Minute, SinceReceived: time.Minute, AcksSent: 1}, true},
+		"a first request waits":              {"http", []event{{0, 100, 0, 1}}, unanswered},
+		"its quick response":                 {"http", []event{{0, 100, 200, 1}}, noDoubt},
+		"a greeting, and a request at once":  {"nats", []event{{0, 100, 200, 1}}, unanswered},
+		"the tickets of TLS":                 {"https", tls, noResponse},
+		"a handshake that was accepted late": {"", []event{{0, 500, 0, 1}, {5000, 0, 2000, 0}, {5004, 300, 0, 0}, {9000, 0, 600, 0}}, noResponse},
+		"a later response":                   {"https", later(event{5000, 100, 0, 0}, event{5004, 0, 200, 0}), noDoubt},
+		"a later request waits":              {"https", later(event{5000, 100, 0, 1}), unanswered},
+		"a quick response":                   {"https", later(event{5000, 100, 200, 0}), noDoubt},
+		"then TCP's keep-alive":              {"https", later(event{5000, 100, 200, 0}, event{20_000, 0, 0, 1}), noDoubt},
+		"a request right after a response":   {"https", later(event{5000, 100, 200, 0}, event{5040, 0, 0, 1}), unanswered},
+		"the acknowledgement of a ping":      {"https", later(event{5000, 39, 39, 0}), noResponse},
+		"window updates for an upload":       {"https", later(event{5000, 1 << 20, 0, 9}, event{5004, 0, 64 * 35, 0}), noResponse},
+		"a short answer of Redis":            {"redis", later(event{5000, 30, 5, 0}), noDoubt},
+		"one of several calls is answered":   {"grpc", later(event{5000, 100, 0, 0}, event{5004, 0, 200, 0}), arrivalspb.Doubt_DOUBT_MULTIPLEXED},
+		"too soon after a response":          {"https", later(event{5000, 100, 0, 0}, event{59_490, 0, 200, 0}), busy},
 	} {
-		if got := isBetweenCalls(&connection{TCP: test.socket}); got != test.want {
-			t.Errorf("%s: expected %v", name, test.want)
+		var c connection
+		began := time.Now()
+		for look := 500; look < 60_000; look += 1000 {
+			s := sockets.TCP{AckDelay: 40 * time.Millisecond, SinceSent: time.Duration(look) * time.Millisecond}
+			for _, e := range test.events {
+				ago := time.Duration(look-e.at) * time.Millisecond
+				if ago < 0 {
+					break
+				}
+				s.Received += e.request
+				s.Acknowledged += e.response
+				s.AcksSent += e.ack
+				if e.request > 0 {
+					s.SinceReceived = ago
+					s.SegmentsReceived++
+				}
+				if e.response > 0 {
+					s.SinceSent = ago
+				}
+			}
+			c.update(s, test.protocol, began.Add(time.Duration(look)*time.Millisecond))
+		}
+		if c.doubt != test.want {
+			t.Errorf("%s: expected %v, found %v", name, test.want, c.doubt)
 		}
 	}
 }
@@ -62,9 +102,9 @@ func TestLedgerIsBounded(t *testing.T) {
 	var last netip.Addr
 	for i := range 3 * maxPeers {
 		last = netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
-		l.end(sockets.TCP{Remote: netip.AddrPortFrom(last, 1), HasReceived: true}, now.Add(time.Duration(i)))
+		l.end(sockets.TCP{Remote: netip.AddrPortFrom(last, 1), SegmentsReceived: 1}, now.Add(time.Duration(i)))
 	}
-	if report := l.report(10, now.Add(time.Second)); len(l.peers) > maxPeers || len(report.Callers) != 10 || report.Callers[0].Address != last.String() {
+	if report := l.report(10, nil, now.Add(time.Second)); len(l.peers) > maxPeers || len(report.Callers) != 10 || report.Callers[0].Address != last.String() {
 		t.Errorf("found %d callers, and the report %v", len(l.peers), report)
 	}
 }
@@ -73,15 +113,15 @@ func TestLedgerRemembersTheCallersOfHours(t *testing.T) {
 	l, now := newLedger(), time.Now()
 	for i, idle := range []time.Duration{time.Minute, 10 * time.Minute, time.Hour, 5 * time.Hour, 7 * time.Hour} {
 		from := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 1)
-		l.end(sockets.TCP{Remote: from, HasReceived: true, SinceSent: idle, SinceReceived: idle}, now)
+		l.end(sockets.TCP{Remote: from, SegmentsReceived: 1, SinceSent: idle, SinceReceived: idle}, now)
 	}
 	kept := netip.MustParseAddrPort("10.0.0.9:1")
-	l.observe(sockets.TCP{Remote: kept, HasReceived: true, SinceSent: 9 * time.Hour, SinceReceived: 9 * time.Hour}, now)
+	l.observe(sockets.TCP{Remote: kept, SegmentsReceived: 1, SinceSent: 9 * time.Hour, SinceReceived: 9 * time.Hour}, now)
 	l.forget(now)
-	if all := l.report(10, now).Callers; len(all) != 5 || all[2].Address != kept.Addr().String() {
+	if all := l.report(10, nil, now).Callers; len(all) != 5 || all[2].Address != kept.Addr().String() {
 		t.Errorf("expected five callers, of which the third has the connection, found %v", all)
 	}
-	if omitted := l.report(1, now).OmittedCallers; omitted != 2 {
+	if omitted := l.report(1, nil, now).OmittedCallers; omitted != 2 {
 		t.Errorf("expected two omitted callers, found %d", omitted)
 	}
 }
@@ -90,7 +130,7 @@ func TestLedgerExcusesOnlyTheConnectionsOfCheckCommands(t *testing.T) {
 	l, own := newLedger(), netip.MustParseAddrPort("10.0.0.1:80")
 	l.excused = 1
 	for want := range 2 {
-		if l.end(sockets.TCP{Local: own, Remote: own, HasReceived: true}, time.Now()); len(l.peers) != want {
+		if l.end(sockets.TCP{Local: own, Remote: own, SegmentsReceived: 1}, time.Now()); len(l.peers) != want {
 			t.Errorf("expected %d callers, found %d", want, len(l.peers))
 		}
 	}
@@ -101,7 +141,7 @@ func TestLedgerDoesNotTakeAWithdrawalForAPause(t *testing.T) {
 	began := time.Now()
 	w := &watched{ledger: newLedger()}
 	w.Health = catalog.Healthy
-	call := sockets.TCP{Remote: netip.MustParseAddrPort("10.0.0.9:40000"), HasReceived: true, Moved: 100}
+	call := sockets.TCP{Remote: netip.MustParseAddrPort("10.0.0.9:40000"), SegmentsReceived: 1, Moved: 100}
 	w.end(call, began)
 	for i, share := range []uint32{locality.Unit, 0} {
 		w.order.Share = share

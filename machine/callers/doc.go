@@ -4,5 +4,5 @@
 //	the kernel ─> Monitor ─> ledger ─> lease.Client ─> the cluster's health owner ─> telemetry/arrivals
 //	the health owner's orders ─> closer ─> the kernel
 //
-// A ledger and [isBetweenCalls] do no I/O, and read no clock.
+// A ledger and a connection do no I/O, and read no clock.
 package callers

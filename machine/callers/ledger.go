@@ -35,18 +35,12 @@ type ledger struct {
 	peers       map[netip.Addr]*peer
 	// ignored are the networks whose calls do not count.
 	ignored []netip.Prefix
+	// protocols has the declared protocol of each port.
+	protocols map[uint16]string
 	// excused is how many short connections from the machine itself may still be those of check commands.
 	excused float64
 	// restored is when the endpoint's last withdrawal ended.
 	restored time.Time
-}
-
-type connection struct {
-	sockets.TCP
-	// opened is when it was first known to exist, noticed when it was first listed, and seen when it was last listed.
-	opened, noticed, seen time.Time
-	// acksBefore is [sockets.TCP.AcksSent] at the last look before its latest data.
-	acksBefore uint32
 }
 
 type peer struct {
@@ -90,7 +84,7 @@ func (l *ledger) ignore(networks []netip.Prefix) {
 
 // observe takes the current state of a connection. One on which the client has sent nothing is a port check, or not yet a call.
 func (l *ledger) observe(s sockets.TCP, now time.Time) {
-	if !s.HasReceived || ownconn.IsMarked(s.SegmentSize) || l.isIgnored(s.Remote.Addr()) {
+	if s.SegmentsReceived == 0 || ownconn.IsMarked(s.SegmentSize) || l.isIgnored(s.Remote.Addr()) {
 		return
 	}
 	c := l.connections[s.ID.Cookie()]
@@ -99,12 +93,8 @@ func (l *ledger) observe(s sockets.TCP, now time.Time) {
 		c = &connection{opened: now.Add(-max(s.SinceReceived, s.SinceSent)), noticed: now}
 		l.connections[s.ID.Cookie()] = c
 	}
-	if s.Received != c.Received {
-		c.acksBefore = c.AcksSent
-	}
 	moved := s.Moved - min(s.Moved, c.Moved)
-	c.TCP = s
-	c.seen = now
+	c.update(s, l.protocols[s.Local.Port()], now)
 	if moved == 0 && !isNew {
 		return
 	}
@@ -190,8 +180,8 @@ func (l *ledger) open() map[netip.Addr]uint32 {
 	return open
 }
 
-// report returns up to limit callers.
-func (l *ledger) report(limit int, now time.Time) *arrivalspb.Endpoint {
+// report returns up to limit callers. leftOpen says why some of them still have a connection.
+func (l *ledger) report(limit int, leftOpen map[netip.Addr]arrivalspb.Doubt, now time.Time) *arrivalspb.Endpoint {
 	open := l.open()
 	out := &arrivalspb.Endpoint{Open: uint32(len(l.connections))}
 	for i, address := range l.recentFirst(now) {
@@ -205,6 +195,7 @@ func (l *ledger) report(limit int, now time.Time) *arrivalspb.Endpoint {
 		out.Callers = append(out.Callers, &arrivalspb.Caller{
 			Address:              address.String(),
 			Open:                 open[address],
+			LeftOpen:             leftOpen[address],
 			Idle:                 durationpb.New(max(0, now.Sub(p.used))),
 			Pause:                durationpb.New(p.pause()),
 			ConnectionAge:        durationpb.New(max(0, now.Sub(p.opened))),

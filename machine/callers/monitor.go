@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
@@ -101,6 +102,10 @@ func (m *Monitor) Watch(endpoints []Endpoint) {
 			w.stopWatching()
 		}
 		w.Endpoint = e
+		w.protocols = map[uint16]string{}
+		for _, p := range e.Ports {
+			w.protocols[p.Number] = access.DeclaredProtocol(p.Name, p.AppProtocol)
+		}
 		if e.Sidecar == "" {
 			next = append(next, w)
 		}
@@ -294,7 +299,7 @@ func (m *Monitor) report(now time.Time) {
 	m.reported = now
 	list := &arrivalspb.ArrivalList{}
 	for _, w := range m.endpoints {
-		e := w.report(min(maxReported, maxInReport/len(m.endpoints)), now)
+		e := w.report(min(maxReported, maxInReport/len(m.endpoints)), w.closer.leftOpen(w.ledger), now)
 		e.Service = w.Service.String()
 		e.Id = w.Key().Endpoint.String()
 		e.Blind = w.blind

@@ -224,6 +224,35 @@ func TestMonitorClosesOnlyBetweenCalls(t *testing.T) {
 	must.OK(t, call(ignored, "0"))
 }
 
+// These connections are idle, but a call may be under way on each. The server's "handshake" answers at once, as TLS does.
+func TestMonitorLeavesDoubtfulConnectionsOpenUntilTheDeadline(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).start(lease.Order{})
+	first, afterHandshake := s.dial(2, net.Dialer{}), s.dial(3, net.Dialer{})
+	must.Get(fmt.Fprintln(first, "1h"))
+	must.OK(t, call(afterHandshake, "0"))
+	must.OK(t, call(afterHandshake, "30ms"))
+	order := lease.Order{Share: locality.Unit, Close: locality.Unit}
+	s.order(order)
+	s.await("both to be left open", func(e *arrivalspb.Endpoint) bool {
+		reasons := map[string]arrivalspb.Doubt{}
+		for _, c := range e.Callers {
+			reasons[c.Address] = c.LeftOpen
+		}
+		return e.Open == 2 && e.Withdrawn.AsDuration() > ttlMargin+spreadOver &&
+			reasons["127.0.0.2"] == arrivalspb.Doubt_DOUBT_UNANSWERED && reasons["127.0.0.3"] == arrivalspb.Doubt_DOUBT_NO_RESPONSE
+	})
+	order.CloseAllAfter = 300 * time.Millisecond
+	ordered := time.Now()
+	s.order(order)
+	for _, conn := range []net.Conn{first, afterHandshake} {
+		must.OK(t, conn.SetDeadline(time.Now().Add(patience)))
+		if _, err := conn.Read(make([]byte, 1)); err != io.EOF || time.Since(ordered) < order.CloseAllAfter {
+			t.Errorf("expected an end of file after the deadline, found %v after %s", err, time.Since(ordered))
+		}
+	}
+}
+
 func TestAwaitQuietWaitsForAClientThatStillCalls(t *testing.T) {
 	t.Parallel()
 	s := newServer(t).start(lease.Order{Share: locality.Unit})

@@ -17,6 +17,8 @@ type Order struct {
 	Share uint32 `json:"share,omitempty"`
 	// Close is the part of its kept connections that the machine should close, in the same unit.
 	Close uint32 `json:"close,omitempty"`
+	// CloseAllAfter is how long from now on a connection may stay because a call may be under way. Zero sets no limit.
+	CloseAllAfter time.Duration `json:"closeAllAfter,omitempty"`
 	// Ignored are the networks whose connections are neither reported nor closed.
 	Ignored []netip.Prefix `json:"ignored,omitempty"`
 }

@@ -5,9 +5,9 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/catalog/policy/maintenance"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/machine/lease"
 )
@@ -68,8 +68,10 @@ func (o *orders) of(r lease.Registration) lease.Order {
 	for _, b := range s.Backends {
 		for _, w := range b.Withheld {
 			if b.Set.Cluster == o.self.Cluster && w.Endpoint.ID == order.Key.Endpoint.String() {
-				asks := slices.ContainsFunc(w.Entries, func(e *maintenance.Entry) bool { return e.CloseConnections })
-				take(&order, locality.Unit, (asks || policy.ClosesConnections()) && servesElsewhere(s))
+				for _, e := range w.Entries {
+					asks := e.CloseConnections || e.CloseAllAfter > 0 || policy.ClosesConnections()
+					take(&order, locality.Unit, asks && servesElsewhere(s), e.CloseAllAfter)
+				}
 			}
 		}
 	}
@@ -99,26 +101,31 @@ func (o *orders) ofZone(s *catalog.Service, zone string) (order lease.Order) {
 		return (asks || policy.ClosesConnections()) && phase != catalog.PhaseReturn
 	}
 	if e, exists := o.cond.Evacuations[o.self.Region]; exists && applies(catalog.Scope{Region: e.Region}, locality.Evacuated, "") {
-		take(&order, locality.Unit, closes(e.CloseConnections, catalog.PhaseHold))
+		take(&order, locality.Unit, closes(e.CloseConnections, catalog.PhaseHold), e.CloseAllAfter)
 	}
 	for _, e := range s.Evacuations {
 		if applies(e.Scope, locality.Evacuated, e.Object.Name) {
-			take(&order, e.Share, closes(e.CloseConnections, e.Phase))
+			take(&order, e.Share, closes(e.CloseConnections, e.Phase), e.CloseAllAfter)
 		}
 	}
 	for _, d := range o.cond.Drills {
 		i := slices.IndexFunc(o.drills, func(v catalog.DrillView) bool { return v.ID == d.ID })
 		if i >= 0 && applies(d.Scope, locality.Drilled, d.ID) {
-			take(&order, d.Share, closes(o.drills[i].CloseConnections, o.drills[i].Phase))
+			take(&order, d.Share, closes(o.drills[i].CloseConnections, o.drills[i].Phase), o.drills[i].CloseAllAfter)
 		}
 	}
 	return order
 }
 
 // take adds one reason for a withdrawal to an order. Connections are closed only for the share whose reason asks for that.
-func take(order *lease.Order, share uint32, closes bool) {
+// A deadline begins when its reason has taken all traffic, and the shortest one counts.
+func take(order *lease.Order, share uint32, closes bool, allAfter catalog.Duration) {
 	order.Share = max(order.Share, share)
-	if closes {
-		order.Close = max(order.Close, share)
+	if !closes {
+		return
+	}
+	order.Close = max(order.Close, share)
+	if after := time.Duration(allAfter); after > 0 && share == locality.Unit {
+		order.CloseAllAfter = min(cmp.Or(order.CloseAllAfter, after), after)
 	}
 }

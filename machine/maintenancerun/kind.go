@@ -2,6 +2,7 @@ package maintenancerun
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -41,6 +42,9 @@ func Declaration() *kinds.Kind {
 func validateMaintenance(_ string, s maintenance.Spec) []error {
 	errs := slices.Concat(kinds.InField("endpoint", maintenance.ValidateEndpoint(s.Endpoint)),
 		kinds.InField("reason", maintenance.ValidateReason(s.Reason)))
+	if s.CloseAllAfter < 0 {
+		errs = append(errs, kinds.InField("closeAllAfter", fmt.Errorf("expected a positive duration, found %s", s.CloseAllAfter))...)
+	}
 	if s.Service != "" {
 		_, err := catalog.ParseServiceName(s.Service)
 		errs = append(errs, kinds.InField("service", err)...)

@@ -65,9 +65,11 @@ type TCP struct {
 
 	Local, Remote netip.AddrPort
 	Inode         uint32
-	// Received is the bytes that its peer has sent. HasReceived is false if that is only a FIN.
-	Received    uint64
-	HasReceived bool
+	// Received is the bytes that its peer has sent. That includes a FIN, unlike SegmentsReceived, which counts only data.
+	Received         uint64
+	SegmentsReceived uint32
+	// Acknowledged is the bytes that its peer has acknowledged.
+	Acknowledged uint64
 	// SinceSent and SinceReceived are the times since the last data, or since the handshake.
 	SinceSent, SinceReceived time.Duration
 	// AcksSent counts the segments without data that it has sent, and AckDelay is how long it may hold one back.

@@ -124,9 +124,10 @@ func (s *TCP) parseInfo(info []byte) error {
 		return nil
 	}
 	s.Received = native.Uint64(info[bytesReceived:])
-	s.Moved = native.Uint64(info[bytesAcked:]) + s.Received
+	s.Acknowledged = native.Uint64(info[bytesAcked:])
+	s.Moved = s.Acknowledged + s.Received
 	s.Moved -= min(s.Unread, s.Moved)
-	s.HasReceived = native.Uint32(info[dataSegmentsIn:]) > 0
+	s.SegmentsReceived = native.Uint32(info[dataSegmentsIn:])
 	s.SinceSent = time.Duration(native.Uint32(info[lastDataSent:])) * time.Millisecond
 	s.SinceReceived = time.Duration(native.Uint32(info[lastDataReceived:])) * time.Millisecond
 	s.AcksSent = native.Uint32(info[segmentsOut:]) - native.Uint32(info[dataSegmentsOut:])

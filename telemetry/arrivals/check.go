@@ -59,7 +59,9 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		service := facts.Services[i]
 		var found, advice []string
 		for _, c := range CallsOf(byService[service.Name.String()]...) {
-			if withdrawn := c.To.Withdrawn.AsDuration(); c.IsActive() && withdrawn-c.Idle.AsDuration() >= reportAfter {
+			withdrawn := c.To.Withdrawn.AsDuration()
+			isLeftOpen := c.LeftOpen != arrivalspb.Doubt_DOUBT_UNSPECIFIED && withdrawn >= reportAfter
+			if isLeftOpen || c.IsActive() && withdrawn-c.Idle.AsDuration() >= reportAfter {
 				found = append(found, fmt.Sprintf("%s still calls %s, %s", c.Who(), c.To.Id, c.How(withdrawn)))
 				advice = append(advice, c.Advice(withdrawn))
 			}

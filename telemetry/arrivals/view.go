@@ -89,9 +89,18 @@ func (c Call) Advice(withdrawn time.Duration) string {
 	case c.To.CannotClose != "":
 		return "the machine cannot close kept connections, because " + c.To.CannotClose
 	case c.To.Closing:
-		return "a kept connection is closed only when it has been idle for 20 ms after a response, so a stream or a busy one stays"
+		return "the machine leaves the connection open, because " + cmp.Or(doubts[c.LeftOpen], "a call may be under way") +
+			"; to close it anyway, pass --close-all-after with a deadline"
 	}
 	return "to move kept connections, pass --close-connections, or set closeConnections: true in the ResolutionPolicy"
+}
+
+// doubts says why a machine leaves a connection open.
+var doubts = map[arrivalspb.Doubt]string{
+	arrivalspb.Doubt_DOUBT_BUSY:        "it is not idle for 20 ms",
+	arrivalspb.Doubt_DOUBT_UNANSWERED:  "no response is known to have followed the client's last data",
+	arrivalspb.Doubt_DOUBT_NO_RESPONSE: "the server's last data may be a handshake or a control frame, and no response",
+	arrivalspb.Doubt_DOUBT_MULTIPLEXED: "with HTTP/2 one call may wait while others are answered",
 }
 
 // View finds the arrivals of a service.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 const (
@@ -31,6 +33,8 @@ type Spec struct {
 	Until time.Time `json:"until,omitzero"`
 	// CloseConnections makes the machines of the endpoints close their kept connections.
 	CloseConnections bool `json:"closeConnections,omitempty" protocol:"22"`
+	// CloseAllAfter also closes them during a call, after this time.
+	CloseAllAfter traffic.Duration `json:"closeAllAfter,omitempty" protocol:"24"`
 }
 
 // ValidateEndpoint reports a problem in [Spec.Endpoint].

@@ -22,6 +22,66 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Doubt is why a call may be under way on a connection.
+type Doubt int32
+
+const (
+	Doubt_DOUBT_UNSPECIFIED Doubt = 0
+	// Data is moving.
+	Doubt_DOUBT_BUSY Doubt = 1
+	// The client has sent the last data, or may have.
+	Doubt_DOUBT_UNANSWERED Doubt = 2
+	// The server's last data may be part of a handshake, or a control frame.
+	Doubt_DOUBT_NO_RESPONSE Doubt = 3
+	// The port is declared as HTTP/2, so one call may wait while others are answered.
+	Doubt_DOUBT_MULTIPLEXED Doubt = 4
+)
+
+// Enum value maps for Doubt.
+var (
+	Doubt_name = map[int32]string{
+		0: "DOUBT_UNSPECIFIED",
+		1: "DOUBT_BUSY",
+		2: "DOUBT_UNANSWERED",
+		3: "DOUBT_NO_RESPONSE",
+		4: "DOUBT_MULTIPLEXED",
+	}
+	Doubt_value = map[string]int32{
+		"DOUBT_UNSPECIFIED": 0,
+		"DOUBT_BUSY":        1,
+		"DOUBT_UNANSWERED":  2,
+		"DOUBT_NO_RESPONSE": 3,
+		"DOUBT_MULTIPLEXED": 4,
+	}
+)
+
+func (x Doubt) Enum() *Doubt {
+	p := new(Doubt)
+	*p = x
+	return p
+}
+
+func (x Doubt) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Doubt) Descriptor() protoreflect.EnumDescriptor {
+	return file_federator_arrivals_v1_arrivals_proto_enumTypes[0].Descriptor()
+}
+
+func (Doubt) Type() protoreflect.EnumType {
+	return &file_federator_arrivals_v1_arrivals_proto_enumTypes[0]
+}
+
+func (x Doubt) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Doubt.Descriptor instead.
+func (Doubt) EnumDescriptor() ([]byte, []int) {
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{0}
+}
+
 type Selection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NAMESPACE/NAME, NAMESPACE/* or empty for all.
@@ -393,7 +453,9 @@ type Caller struct {
 	BytesPerSecond       float64 `protobuf:"fixed64,7,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
 	ConnectionsPerSecond float64 `protobuf:"fixed64,8,opt,name=connections_per_second,json=connectionsPerSecond,proto3" json:"connections_per_second,omitempty"`
 	// How it still calls the endpoint, if that is withdrawn. Only List sets it.
-	Stays         string `protobuf:"bytes,9,opt,name=stays,proto3" json:"stays,omitempty"`
+	Stays string `protobuf:"bytes,9,opt,name=stays,proto3" json:"stays,omitempty"`
+	// Why the machine leaves one of its connections open, although it was asked to close them.
+	LeftOpen      Doubt `protobuf:"varint,10,opt,name=left_open,json=leftOpen,proto3,enum=federator.arrivals.v1.Doubt" json:"left_open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -489,6 +551,13 @@ func (x *Caller) GetStays() string {
 		return x.Stays
 	}
 	return ""
+}
+
+func (x *Caller) GetLeftOpen() Doubt {
+	if x != nil {
+		return x.LeftOpen
+	}
+	return Doubt_DOUBT_UNSPECIFIED
 }
 
 // Load is the last result of a service's load query in one region.
@@ -604,7 +673,7 @@ const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	"\fcannot_close\x18\r \x01(\tR\vcannotClose\x128\n" +
 	"\n" +
 	"since_loss\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\tsinceLoss\x123\n" +
-	"\awatched\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\awatched\"\xe8\x02\n" +
+	"\awatched\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\awatched\"\xa3\x03\n" +
 	"\x06Caller\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x12\n" +
@@ -614,13 +683,22 @@ const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	"\x0econnection_age\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\rconnectionAge\x12(\n" +
 	"\x10bytes_per_second\x18\a \x01(\x01R\x0ebytesPerSecond\x124\n" +
 	"\x16connections_per_second\x18\b \x01(\x01R\x14connectionsPerSecond\x12\x14\n" +
-	"\x05stays\x18\t \x01(\tR\x05stays\"\xc8\x01\n" +
+	"\x05stays\x18\t \x01(\tR\x05stays\x129\n" +
+	"\tleft_open\x18\n" +
+	" \x01(\x0e2\x1c.federator.arrivals.v1.DoubtR\bleftOpen\"\xc8\x01\n" +
 	"\x04Load\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12.\n" +
 	"\x13requests_per_second\x18\x03 \x01(\x01R\x11requestsPerSecond\x12+\n" +
 	"\x03age\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03age\x121\n" +
-	"\x06window\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06window2\xae\x01\n" +
+	"\x06window\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06window*r\n" +
+	"\x05Doubt\x12\x15\n" +
+	"\x11DOUBT_UNSPECIFIED\x10\x00\x12\x0e\n" +
+	"\n" +
+	"DOUBT_BUSY\x10\x01\x12\x14\n" +
+	"\x10DOUBT_UNANSWERED\x10\x02\x12\x15\n" +
+	"\x11DOUBT_NO_RESPONSE\x10\x03\x12\x15\n" +
+	"\x11DOUBT_MULTIPLEXED\x10\x042\xae\x01\n" +
 	"\bArrivals\x12L\n" +
 	"\x04List\x12 .federator.arrivals.v1.Selection\x1a\".federator.arrivals.v1.ArrivalList\x12T\n" +
 	"\aCollect\x12%.federator.arrivals.v1.CollectRequest\x1a\".federator.arrivals.v1.ArrivalListB8Z6github.com/federator/federator/internal/api/arrivalspbb\x06proto3"
@@ -637,39 +715,42 @@ func file_federator_arrivals_v1_arrivals_proto_rawDescGZIP() []byte {
 	return file_federator_arrivals_v1_arrivals_proto_rawDescData
 }
 
+var file_federator_arrivals_v1_arrivals_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_federator_arrivals_v1_arrivals_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_federator_arrivals_v1_arrivals_proto_goTypes = []any{
-	(*Selection)(nil),           // 0: federator.arrivals.v1.Selection
-	(*CollectRequest)(nil),      // 1: federator.arrivals.v1.CollectRequest
-	(*ArrivalList)(nil),         // 2: federator.arrivals.v1.ArrivalList
-	(*Endpoint)(nil),            // 3: federator.arrivals.v1.Endpoint
-	(*Caller)(nil),              // 4: federator.arrivals.v1.Caller
-	(*Load)(nil),                // 5: federator.arrivals.v1.Load
-	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
+	(Doubt)(0),                  // 0: federator.arrivals.v1.Doubt
+	(*Selection)(nil),           // 1: federator.arrivals.v1.Selection
+	(*CollectRequest)(nil),      // 2: federator.arrivals.v1.CollectRequest
+	(*ArrivalList)(nil),         // 3: federator.arrivals.v1.ArrivalList
+	(*Endpoint)(nil),            // 4: federator.arrivals.v1.Endpoint
+	(*Caller)(nil),              // 5: federator.arrivals.v1.Caller
+	(*Load)(nil),                // 6: federator.arrivals.v1.Load
+	(*durationpb.Duration)(nil), // 7: google.protobuf.Duration
 }
 var file_federator_arrivals_v1_arrivals_proto_depIdxs = []int32{
-	0,  // 0: federator.arrivals.v1.CollectRequest.selection:type_name -> federator.arrivals.v1.Selection
-	3,  // 1: federator.arrivals.v1.ArrivalList.endpoints:type_name -> federator.arrivals.v1.Endpoint
-	5,  // 2: federator.arrivals.v1.ArrivalList.loads:type_name -> federator.arrivals.v1.Load
-	6,  // 3: federator.arrivals.v1.Endpoint.age:type_name -> google.protobuf.Duration
-	4,  // 4: federator.arrivals.v1.Endpoint.callers:type_name -> federator.arrivals.v1.Caller
-	6,  // 5: federator.arrivals.v1.Endpoint.withdrawn:type_name -> google.protobuf.Duration
-	6,  // 6: federator.arrivals.v1.Endpoint.since_loss:type_name -> google.protobuf.Duration
-	6,  // 7: federator.arrivals.v1.Endpoint.watched:type_name -> google.protobuf.Duration
-	6,  // 8: federator.arrivals.v1.Caller.idle:type_name -> google.protobuf.Duration
-	6,  // 9: federator.arrivals.v1.Caller.pause:type_name -> google.protobuf.Duration
-	6,  // 10: federator.arrivals.v1.Caller.connection_age:type_name -> google.protobuf.Duration
-	6,  // 11: federator.arrivals.v1.Load.age:type_name -> google.protobuf.Duration
-	6,  // 12: federator.arrivals.v1.Load.window:type_name -> google.protobuf.Duration
-	0,  // 13: federator.arrivals.v1.Arrivals.List:input_type -> federator.arrivals.v1.Selection
-	1,  // 14: federator.arrivals.v1.Arrivals.Collect:input_type -> federator.arrivals.v1.CollectRequest
-	2,  // 15: federator.arrivals.v1.Arrivals.List:output_type -> federator.arrivals.v1.ArrivalList
-	2,  // 16: federator.arrivals.v1.Arrivals.Collect:output_type -> federator.arrivals.v1.ArrivalList
-	15, // [15:17] is the sub-list for method output_type
-	13, // [13:15] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	1,  // 0: federator.arrivals.v1.CollectRequest.selection:type_name -> federator.arrivals.v1.Selection
+	4,  // 1: federator.arrivals.v1.ArrivalList.endpoints:type_name -> federator.arrivals.v1.Endpoint
+	6,  // 2: federator.arrivals.v1.ArrivalList.loads:type_name -> federator.arrivals.v1.Load
+	7,  // 3: federator.arrivals.v1.Endpoint.age:type_name -> google.protobuf.Duration
+	5,  // 4: federator.arrivals.v1.Endpoint.callers:type_name -> federator.arrivals.v1.Caller
+	7,  // 5: federator.arrivals.v1.Endpoint.withdrawn:type_name -> google.protobuf.Duration
+	7,  // 6: federator.arrivals.v1.Endpoint.since_loss:type_name -> google.protobuf.Duration
+	7,  // 7: federator.arrivals.v1.Endpoint.watched:type_name -> google.protobuf.Duration
+	7,  // 8: federator.arrivals.v1.Caller.idle:type_name -> google.protobuf.Duration
+	7,  // 9: federator.arrivals.v1.Caller.pause:type_name -> google.protobuf.Duration
+	7,  // 10: federator.arrivals.v1.Caller.connection_age:type_name -> google.protobuf.Duration
+	0,  // 11: federator.arrivals.v1.Caller.left_open:type_name -> federator.arrivals.v1.Doubt
+	7,  // 12: federator.arrivals.v1.Load.age:type_name -> google.protobuf.Duration
+	7,  // 13: federator.arrivals.v1.Load.window:type_name -> google.protobuf.Duration
+	1,  // 14: federator.arrivals.v1.Arrivals.List:input_type -> federator.arrivals.v1.Selection
+	2,  // 15: federator.arrivals.v1.Arrivals.Collect:input_type -> federator.arrivals.v1.CollectRequest
+	3,  // 16: federator.arrivals.v1.Arrivals.List:output_type -> federator.arrivals.v1.ArrivalList
+	3,  // 17: federator.arrivals.v1.Arrivals.Collect:output_type -> federator.arrivals.v1.ArrivalList
+	16, // [16:18] is the sub-list for method output_type
+	14, // [14:16] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_federator_arrivals_v1_arrivals_proto_init() }
@@ -682,13 +763,14 @@ func file_federator_arrivals_v1_arrivals_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_arrivals_v1_arrivals_proto_rawDesc), len(file_federator_arrivals_v1_arrivals_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_federator_arrivals_v1_arrivals_proto_goTypes,
 		DependencyIndexes: file_federator_arrivals_v1_arrivals_proto_depIdxs,
+		EnumInfos:         file_federator_arrivals_v1_arrivals_proto_enumTypes,
 		MessageInfos:      file_federator_arrivals_v1_arrivals_proto_msgTypes,
 	}.Build()
 	File_federator_arrivals_v1_arrivals_proto = out.File

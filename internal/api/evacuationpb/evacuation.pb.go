@@ -107,8 +107,10 @@ type StartRequest struct {
 	Force bool `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`
 	// Make machines close the kept connections in the scope.
 	CloseConnections bool `protobuf:"varint,8,opt,name=close_connections,json=closeConnections,proto3" json:"close_connections,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// How long after the ramp they also close those on which a call may be under way. Zero is never.
+	CloseAllAfter *durationpb.Duration `protobuf:"bytes,9,opt,name=close_all_after,json=closeAllAfter,proto3" json:"close_all_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StartRequest) Reset() {
@@ -195,6 +197,13 @@ func (x *StartRequest) GetCloseConnections() bool {
 		return x.CloseConnections
 	}
 	return false
+}
+
+func (x *StartRequest) GetCloseAllAfter() *durationpb.Duration {
+	if x != nil {
+		return x.CloseAllAfter
+	}
+	return nil
 }
 
 type PlanResponse struct {
@@ -679,7 +688,7 @@ const file_federator_evacuation_v1_evacuation_proto_rawDesc = "" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x18\n" +
-	"\aservice\x18\x04 \x01(\tR\aservice\"\xd2\x02\n" +
+	"\aservice\x18\x04 \x01(\tR\aservice\"\x95\x03\n" +
 	"\fStartRequest\x124\n" +
 	"\x05scope\x18\x01 \x01(\v2\x1e.federator.evacuation.v1.ScopeR\x05scope\x12\x18\n" +
 	"\apercent\x18\x02 \x01(\rR\apercent\x125\n" +
@@ -688,7 +697,8 @@ const file_federator_evacuation_v1_evacuation_proto_rawDesc = "" +
 	"\x06return\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06return\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05force\x18\a \x01(\bR\x05force\x12+\n" +
-	"\x11close_connections\x18\b \x01(\bR\x10closeConnections\"J\n" +
+	"\x11close_connections\x18\b \x01(\bR\x10closeConnections\x12A\n" +
+	"\x0fclose_all_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\rcloseAllAfter\"J\n" +
 	"\fPlanResponse\x12\x12\n" +
 	"\x04plan\x18\x01 \x01(\fR\x04plan\x12&\n" +
 	"\x0fnot_followed_by\x18\x02 \x03(\tR\rnotFollowedBy\"H\n" +
@@ -761,33 +771,34 @@ var file_federator_evacuation_v1_evacuation_proto_depIdxs = []int32{
 	11, // 1: federator.evacuation.v1.StartRequest.duration:type_name -> google.protobuf.Duration
 	11, // 2: federator.evacuation.v1.StartRequest.ramp:type_name -> google.protobuf.Duration
 	11, // 3: federator.evacuation.v1.StartRequest.return:type_name -> google.protobuf.Duration
-	12, // 4: federator.evacuation.v1.Weakened.evacuation:type_name -> federator.v1.EvacuationInfo
-	0,  // 5: federator.evacuation.v1.StopRequest.scope:type_name -> federator.evacuation.v1.Scope
-	11, // 6: federator.evacuation.v1.StopRequest.return:type_name -> google.protobuf.Duration
-	12, // 7: federator.evacuation.v1.ListResponse.evacuations:type_name -> federator.v1.EvacuationInfo
-	12, // 8: federator.evacuation.v1.ListResponse.scoped_evacuations:type_name -> federator.v1.EvacuationInfo
-	10, // 9: federator.evacuation.v1.Holds.holds:type_name -> federator.evacuation.v1.Hold
-	13, // 10: federator.evacuation.v1.Hold.failed:type_name -> google.protobuf.Timestamp
-	13, // 11: federator.evacuation.v1.Hold.until:type_name -> google.protobuf.Timestamp
-	1,  // 12: federator.evacuation.v1.Evacuations.Plan:input_type -> federator.evacuation.v1.StartRequest
-	1,  // 13: federator.evacuation.v1.Evacuations.Start:input_type -> federator.evacuation.v1.StartRequest
-	1,  // 14: federator.evacuation.v1.Evacuations.FindWeakened:input_type -> federator.evacuation.v1.StartRequest
-	4,  // 15: federator.evacuation.v1.Evacuations.Stop:input_type -> federator.evacuation.v1.StopRequest
-	6,  // 16: federator.evacuation.v1.Evacuations.List:input_type -> federator.evacuation.v1.ListRequest
-	8,  // 17: federator.evacuation.v1.Failback.ListHolds:input_type -> federator.evacuation.v1.ListHoldsRequest
-	0,  // 18: federator.evacuation.v1.Failback.Release:input_type -> federator.evacuation.v1.Scope
-	2,  // 19: federator.evacuation.v1.Evacuations.Plan:output_type -> federator.evacuation.v1.PlanResponse
-	12, // 20: federator.evacuation.v1.Evacuations.Start:output_type -> federator.v1.EvacuationInfo
-	3,  // 21: federator.evacuation.v1.Evacuations.FindWeakened:output_type -> federator.evacuation.v1.Weakened
-	5,  // 22: federator.evacuation.v1.Evacuations.Stop:output_type -> federator.evacuation.v1.StopResponse
-	7,  // 23: federator.evacuation.v1.Evacuations.List:output_type -> federator.evacuation.v1.ListResponse
-	9,  // 24: federator.evacuation.v1.Failback.ListHolds:output_type -> federator.evacuation.v1.Holds
-	9,  // 25: federator.evacuation.v1.Failback.Release:output_type -> federator.evacuation.v1.Holds
-	19, // [19:26] is the sub-list for method output_type
-	12, // [12:19] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	11, // 4: federator.evacuation.v1.StartRequest.close_all_after:type_name -> google.protobuf.Duration
+	12, // 5: federator.evacuation.v1.Weakened.evacuation:type_name -> federator.v1.EvacuationInfo
+	0,  // 6: federator.evacuation.v1.StopRequest.scope:type_name -> federator.evacuation.v1.Scope
+	11, // 7: federator.evacuation.v1.StopRequest.return:type_name -> google.protobuf.Duration
+	12, // 8: federator.evacuation.v1.ListResponse.evacuations:type_name -> federator.v1.EvacuationInfo
+	12, // 9: federator.evacuation.v1.ListResponse.scoped_evacuations:type_name -> federator.v1.EvacuationInfo
+	10, // 10: federator.evacuation.v1.Holds.holds:type_name -> federator.evacuation.v1.Hold
+	13, // 11: federator.evacuation.v1.Hold.failed:type_name -> google.protobuf.Timestamp
+	13, // 12: federator.evacuation.v1.Hold.until:type_name -> google.protobuf.Timestamp
+	1,  // 13: federator.evacuation.v1.Evacuations.Plan:input_type -> federator.evacuation.v1.StartRequest
+	1,  // 14: federator.evacuation.v1.Evacuations.Start:input_type -> federator.evacuation.v1.StartRequest
+	1,  // 15: federator.evacuation.v1.Evacuations.FindWeakened:input_type -> federator.evacuation.v1.StartRequest
+	4,  // 16: federator.evacuation.v1.Evacuations.Stop:input_type -> federator.evacuation.v1.StopRequest
+	6,  // 17: federator.evacuation.v1.Evacuations.List:input_type -> federator.evacuation.v1.ListRequest
+	8,  // 18: federator.evacuation.v1.Failback.ListHolds:input_type -> federator.evacuation.v1.ListHoldsRequest
+	0,  // 19: federator.evacuation.v1.Failback.Release:input_type -> federator.evacuation.v1.Scope
+	2,  // 20: federator.evacuation.v1.Evacuations.Plan:output_type -> federator.evacuation.v1.PlanResponse
+	12, // 21: federator.evacuation.v1.Evacuations.Start:output_type -> federator.v1.EvacuationInfo
+	3,  // 22: federator.evacuation.v1.Evacuations.FindWeakened:output_type -> federator.evacuation.v1.Weakened
+	5,  // 23: federator.evacuation.v1.Evacuations.Stop:output_type -> federator.evacuation.v1.StopResponse
+	7,  // 24: federator.evacuation.v1.Evacuations.List:output_type -> federator.evacuation.v1.ListResponse
+	9,  // 25: federator.evacuation.v1.Failback.ListHolds:output_type -> federator.evacuation.v1.Holds
+	9,  // 26: federator.evacuation.v1.Failback.Release:output_type -> federator.evacuation.v1.Holds
+	20, // [20:27] is the sub-list for method output_type
+	13, // [13:20] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_federator_evacuation_v1_evacuation_proto_init() }

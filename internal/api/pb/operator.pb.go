@@ -3631,6 +3631,8 @@ type EvacuationInfo struct {
 	MovesNothing bool `protobuf:"varint,14,opt,name=moves_nothing,json=movesNothing,proto3" json:"moves_nothing,omitempty"`
 	// Machines close the kept connections of all services.
 	CloseConnections bool `protobuf:"varint,15,opt,name=close_connections,json=closeConnections,proto3" json:"close_connections,omitempty"`
+	// How long after the ramp they also close those on which a call may be under way. It is unset if they never do.
+	CloseAllAfter *durationpb.Duration `protobuf:"bytes,19,opt,name=close_all_after,json=closeAllAfter,proto3" json:"close_all_after,omitempty"`
 	// Who still calls the scope, which of its traffic nothing measures, and what would move the callers, one sentence each.
 	// Only the service Evacuations sets them.
 	StillCalling  []string `protobuf:"bytes,16,rep,name=still_calling,json=stillCalling,proto3" json:"still_calling,omitempty"`
@@ -3773,6 +3775,13 @@ func (x *EvacuationInfo) GetCloseConnections() bool {
 		return x.CloseConnections
 	}
 	return false
+}
+
+func (x *EvacuationInfo) GetCloseAllAfter() *durationpb.Duration {
+	if x != nil {
+		return x.CloseAllAfter
+	}
+	return nil
 }
 
 func (x *EvacuationInfo) GetStillCalling() []string {
@@ -8892,7 +8901,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\aallowed\x18\x04 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06naming\x18\x05 \x03(\tR\x06naming\x12\x1a\n" +
 	"\ballowing\x18\x06 \x03(\tR\ballowing\x12\x1a\n" +
-	"\bexported\x18\a \x01(\bR\bexported\"\xf3\x05\n" +
+	"\bexported\x18\a \x01(\bR\bexported\"\xb6\x06\n" +
 	"\x0eEvacuationInfo\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x125\n" +
@@ -8909,7 +8918,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\x13requests_per_second\x18\f \x01(\x01H\x00R\x11requestsPerSecond\x88\x01\x01\x12\x17\n" +
 	"\x04open\x18\r \x01(\x01H\x01R\x04open\x88\x01\x01\x12#\n" +
 	"\rmoves_nothing\x18\x0e \x01(\bR\fmovesNothing\x12+\n" +
-	"\x11close_connections\x18\x0f \x01(\bR\x10closeConnections\x12#\n" +
+	"\x11close_connections\x18\x0f \x01(\bR\x10closeConnections\x12A\n" +
+	"\x0fclose_all_after\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\rcloseAllAfter\x12#\n" +
 	"\rstill_calling\x18\x10 \x03(\tR\fstillCalling\x12\x1e\n" +
 	"\n" +
 	"unmeasured\x18\x11 \x03(\tR\n" +
@@ -9522,179 +9532,180 @@ var file_federator_v1_operator_proto_depIdxs = []int32{
 	119, // 56: federator.v1.EvacuationInfo.remaining:type_name -> google.protobuf.Duration
 	36,  // 57: federator.v1.EvacuationInfo.meta:type_name -> federator.v1.ObjectMeta
 	40,  // 58: federator.v1.EvacuationInfo.scope:type_name -> federator.v1.EvacuationScope
-	119, // 59: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
-	12,  // 60: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
-	49,  // 61: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
-	118, // 62: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
-	118, // 63: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
-	118, // 64: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
-	119, // 65: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
-	119, // 66: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
-	119, // 67: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
-	119, // 68: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
-	119, // 69: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
-	119, // 70: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
-	50,  // 71: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
-	119, // 72: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
-	119, // 73: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
-	51,  // 74: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
-	118, // 75: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
-	119, // 76: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
-	12,  // 77: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
-	58,  // 78: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
-	118, // 79: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
-	36,  // 80: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 81: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
-	61,  // 82: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
-	36,  // 83: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
-	118, // 84: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
-	121, // 85: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
-	119, // 86: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	65,  // 87: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
-	118, // 88: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
-	118, // 89: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
-	118, // 90: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
-	12,  // 91: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
-	65,  // 92: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
-	119, // 93: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
-	118, // 94: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
-	36,  // 95: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 96: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
-	72,  // 97: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
-	122, // 98: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
-	83,  // 99: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
-	118, // 100: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
-	119, // 101: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
-	119, // 102: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
-	91,  // 103: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
-	118, // 104: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
-	36,  // 105: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
-	12,  // 106: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
-	91,  // 107: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
-	118, // 108: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
-	118, // 109: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
-	36,  // 110: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
-	95,  // 111: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
-	115, // 112: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
-	119, // 113: federator.v1.RequireMTLSRequest.window:type_name -> google.protobuf.Duration
-	116, // 114: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
-	36,  // 115: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
-	100, // 116: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
-	12,  // 117: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
-	99,  // 118: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
-	123, // 119: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
-	12,  // 120: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
-	124, // 121: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
-	109, // 122: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
-	12,  // 123: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
-	109, // 124: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
-	0,   // 125: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
-	2,   // 126: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
-	9,   // 127: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
-	13,  // 128: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
-	16,  // 129: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
-	21,  // 130: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
-	24,  // 131: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
-	33,  // 132: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
-	85,  // 133: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
-	37,  // 134: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
-	41,  // 135: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
-	43,  // 136: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
-	44,  // 137: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
-	45,  // 138: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
-	46,  // 139: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
-	48,  // 140: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
-	52,  // 141: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
-	54,  // 142: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
-	55,  // 143: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
-	56,  // 144: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
-	59,  // 145: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
-	62,  // 146: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
-	63,  // 147: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
-	66,  // 148: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
-	68,  // 149: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
-	70,  // 150: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
-	73,  // 151: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
-	75,  // 152: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
-	87,  // 153: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
-	125, // 154: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
-	126, // 155: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
-	89,  // 156: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
-	92,  // 157: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
-	68,  // 158: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
-	94,  // 159: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
-	96,  // 160: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
-	98,  // 161: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
-	101, // 162: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
-	103, // 163: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
-	105, // 164: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
-	107, // 165: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
-	127, // 166: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
-	77,  // 167: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
-	128, // 168: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
-	110, // 169: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
-	112, // 170: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
-	79,  // 171: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
-	81,  // 172: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
-	84,  // 173: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
-	129, // 174: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
-	130, // 175: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
-	1,   // 176: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
-	3,   // 177: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
-	10,  // 178: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
-	14,  // 179: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
-	17,  // 180: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
-	22,  // 181: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
-	25,  // 182: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
-	34,  // 183: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
-	86,  // 184: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
-	38,  // 185: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
-	42,  // 186: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
-	49,  // 187: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
-	49,  // 188: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
-	49,  // 189: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
-	47,  // 190: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
-	49,  // 191: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
-	53,  // 192: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
-	58,  // 193: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
-	58,  // 194: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
-	57,  // 195: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
-	60,  // 196: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
-	49,  // 197: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
-	64,  // 198: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
-	67,  // 199: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
-	69,  // 200: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
-	71,  // 201: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
-	74,  // 202: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
-	76,  // 203: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
-	88,  // 204: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
-	131, // 205: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
-	132, // 206: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
-	90,  // 207: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
-	93,  // 208: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
-	69,  // 209: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
-	95,  // 210: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
-	97,  // 211: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
-	99,  // 212: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
-	102, // 213: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
-	104, // 214: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
-	106, // 215: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
-	108, // 216: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
-	133, // 217: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
-	78,  // 218: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
-	134, // 219: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
-	111, // 220: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
-	113, // 221: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
-	80,  // 222: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
-	82,  // 223: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
-	82,  // 224: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
-	135, // 225: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
-	136, // 226: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
-	176, // [176:227] is the sub-list for method output_type
-	125, // [125:176] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	119, // 59: federator.v1.EvacuationInfo.close_all_after:type_name -> google.protobuf.Duration
+	119, // 60: federator.v1.ExtendDrillRequest.by:type_name -> google.protobuf.Duration
+	12,  // 61: federator.v1.ListDrillsRequest.page:type_name -> federator.v1.Page
+	49,  // 62: federator.v1.ListDrillsResponse.drills:type_name -> federator.v1.DrillInfo
+	118, // 63: federator.v1.DrillInfo.created:type_name -> google.protobuf.Timestamp
+	118, // 64: federator.v1.DrillInfo.begun:type_name -> google.protobuf.Timestamp
+	118, // 65: federator.v1.DrillInfo.ended:type_name -> google.protobuf.Timestamp
+	119, // 66: federator.v1.DrillInfo.ramp:type_name -> google.protobuf.Duration
+	119, // 67: federator.v1.DrillInfo.hold:type_name -> google.protobuf.Duration
+	119, // 68: federator.v1.DrillInfo.return:type_name -> google.protobuf.Duration
+	119, // 69: federator.v1.DrillInfo.objective:type_name -> google.protobuf.Duration
+	119, // 70: federator.v1.DrillInfo.elapsed:type_name -> google.protobuf.Duration
+	119, // 71: federator.v1.DrillInfo.remaining:type_name -> google.protobuf.Duration
+	50,  // 72: federator.v1.DrillInfo.ballots:type_name -> federator.v1.DrillBallot
+	119, // 73: federator.v1.DrillBallot.elapsed:type_name -> google.protobuf.Duration
+	119, // 74: federator.v1.DrillBallot.extended:type_name -> google.protobuf.Duration
+	51,  // 75: federator.v1.DrillBallot.acks:type_name -> federator.v1.DrillAck
+	118, // 76: federator.v1.DrillAck.at:type_name -> google.protobuf.Timestamp
+	119, // 77: federator.v1.OpenGateRequest.duration:type_name -> google.protobuf.Duration
+	12,  // 78: federator.v1.ListGatesRequest.page:type_name -> federator.v1.Page
+	58,  // 79: federator.v1.ListGatesResponse.gates:type_name -> federator.v1.GateInfo
+	118, // 80: federator.v1.GateInfo.open_until:type_name -> google.protobuf.Timestamp
+	36,  // 81: federator.v1.GateInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 82: federator.v1.ListSchedulesRequest.page:type_name -> federator.v1.Page
+	61,  // 83: federator.v1.ListSchedulesResponse.schedules:type_name -> federator.v1.ScheduleInfo
+	36,  // 84: federator.v1.ScheduleInfo.meta:type_name -> federator.v1.ObjectMeta
+	118, // 85: federator.v1.ScheduleInfo.next:type_name -> google.protobuf.Timestamp
+	121, // 86: federator.v1.ScheduleInfo.spec_json:type_name -> google.protobuf.Value
+	119, // 87: federator.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	65,  // 88: federator.v1.CreateTokenResponse.info:type_name -> federator.v1.TokenInfo
+	118, // 89: federator.v1.TokenInfo.created:type_name -> google.protobuf.Timestamp
+	118, // 90: federator.v1.TokenInfo.expires:type_name -> google.protobuf.Timestamp
+	118, // 91: federator.v1.TokenInfo.used:type_name -> google.protobuf.Timestamp
+	12,  // 92: federator.v1.ListTokensRequest.page:type_name -> federator.v1.Page
+	65,  // 93: federator.v1.ListTokensResponse.tokens:type_name -> federator.v1.TokenInfo
+	119, // 94: federator.v1.CreateOperatorRequest.ttl:type_name -> google.protobuf.Duration
+	118, // 95: federator.v1.CreateOperatorResponse.not_after:type_name -> google.protobuf.Timestamp
+	36,  // 96: federator.v1.OperatorInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 97: federator.v1.ListOperatorsRequest.page:type_name -> federator.v1.Page
+	72,  // 98: federator.v1.ListOperatorsResponse.operators:type_name -> federator.v1.OperatorInfo
+	122, // 99: federator.v1.BackupResponse.region:type_name -> federator.v1.Region
+	83,  // 100: federator.v1.KeyringStatusResponse.keys:type_name -> federator.v1.KeyInfo
+	118, // 101: federator.v1.KeyInfo.created:type_name -> google.protobuf.Timestamp
+	119, // 102: federator.v1.SignSVIDRequest.ttl:type_name -> google.protobuf.Duration
+	119, // 103: federator.v1.CreateMachineTokenRequest.ttl:type_name -> google.protobuf.Duration
+	91,  // 104: federator.v1.CreateMachineTokenResponse.info:type_name -> federator.v1.MachineTokenInfo
+	118, // 105: federator.v1.MachineTokenInfo.expires:type_name -> google.protobuf.Timestamp
+	36,  // 106: federator.v1.MachineTokenInfo.meta:type_name -> federator.v1.ObjectMeta
+	12,  // 107: federator.v1.ListMachineTokensRequest.page:type_name -> federator.v1.Page
+	91,  // 108: federator.v1.ListMachineTokensResponse.tokens:type_name -> federator.v1.MachineTokenInfo
+	118, // 109: federator.v1.TrustDomainInfo.not_after:type_name -> google.protobuf.Timestamp
+	118, // 110: federator.v1.TrustDomainInfo.failing_since:type_name -> google.protobuf.Timestamp
+	36,  // 111: federator.v1.TrustDomainInfo.meta:type_name -> federator.v1.ObjectMeta
+	95,  // 112: federator.v1.ListTrustDomainsResponse.trust_domains:type_name -> federator.v1.TrustDomainInfo
+	115, // 113: federator.v1.RequireMTLSRequest.redirect:type_name -> federator.v1.RequireMTLSRequest.RedirectEntry
+	119, // 114: federator.v1.RequireMTLSRequest.window:type_name -> google.protobuf.Duration
+	116, // 115: federator.v1.MTLSInfo.redirect:type_name -> federator.v1.MTLSInfo.RedirectEntry
+	36,  // 116: federator.v1.MTLSInfo.meta:type_name -> federator.v1.ObjectMeta
+	100, // 117: federator.v1.MTLSInfo.clusters:type_name -> federator.v1.MTLSSource
+	12,  // 118: federator.v1.ListMTLSRequest.page:type_name -> federator.v1.Page
+	99,  // 119: federator.v1.ListMTLSResponse.policies:type_name -> federator.v1.MTLSInfo
+	123, // 120: federator.v1.ListXDSServersResponse.servers:type_name -> federator.v1.XDSServer
+	12,  // 121: federator.v1.ListXDSClientsRequest.page:type_name -> federator.v1.Page
+	124, // 122: federator.v1.ListXDSClientsResponse.clients:type_name -> federator.v1.XDSClient
+	109, // 123: federator.v1.SetRegionTrustResponse.trust:type_name -> federator.v1.RegionTrustInfo
+	12,  // 124: federator.v1.ListRegionTrustRequest.page:type_name -> federator.v1.Page
+	109, // 125: federator.v1.ListRegionTrustResponse.regions:type_name -> federator.v1.RegionTrustInfo
+	0,   // 126: federator.v1.Operator.Version:input_type -> federator.v1.VersionRequest
+	2,   // 127: federator.v1.Operator.Status:input_type -> federator.v1.StatusRequest
+	9,   // 128: federator.v1.Operator.Check:input_type -> federator.v1.CheckRequest
+	13,  // 129: federator.v1.Operator.Members:input_type -> federator.v1.MembersRequest
+	16,  // 130: federator.v1.Operator.Services:input_type -> federator.v1.ServicesRequest
+	21,  // 131: federator.v1.Operator.Endpoints:input_type -> federator.v1.EndpointsRequest
+	24,  // 132: federator.v1.Operator.Resolve:input_type -> federator.v1.ResolveRequest
+	33,  // 133: federator.v1.Operator.ListAudit:input_type -> federator.v1.ListAuditRequest
+	85,  // 134: federator.v1.Operator.GetTrust:input_type -> federator.v1.GetTrustRequest
+	37,  // 135: federator.v1.Operator.CheckExport:input_type -> federator.v1.CheckExportRequest
+	41,  // 136: federator.v1.Operator.PlanDrill:input_type -> federator.v1.PlanDrillRequest
+	43,  // 137: federator.v1.Operator.StartDrill:input_type -> federator.v1.StartDrillRequest
+	44,  // 138: federator.v1.Operator.StopDrill:input_type -> federator.v1.StopDrillRequest
+	45,  // 139: federator.v1.Operator.ExtendDrill:input_type -> federator.v1.ExtendDrillRequest
+	46,  // 140: federator.v1.Operator.ListDrills:input_type -> federator.v1.ListDrillsRequest
+	48,  // 141: federator.v1.Operator.GetDrill:input_type -> federator.v1.GetDrillRequest
+	52,  // 142: federator.v1.Operator.ReportDrill:input_type -> federator.v1.ReportDrillRequest
+	54,  // 143: federator.v1.Operator.OpenGate:input_type -> federator.v1.OpenGateRequest
+	55,  // 144: federator.v1.Operator.CloseGate:input_type -> federator.v1.CloseGateRequest
+	56,  // 145: federator.v1.Operator.ListGates:input_type -> federator.v1.ListGatesRequest
+	59,  // 146: federator.v1.Operator.ListSchedules:input_type -> federator.v1.ListSchedulesRequest
+	62,  // 147: federator.v1.Operator.RunSchedule:input_type -> federator.v1.RunScheduleRequest
+	63,  // 148: federator.v1.Operator.CreateToken:input_type -> federator.v1.CreateTokenRequest
+	66,  // 149: federator.v1.Operator.ListTokens:input_type -> federator.v1.ListTokensRequest
+	68,  // 150: federator.v1.Operator.RevokeToken:input_type -> federator.v1.RevokeTokenRequest
+	70,  // 151: federator.v1.Operator.CreateOperator:input_type -> federator.v1.CreateOperatorRequest
+	73,  // 152: federator.v1.Operator.ListOperators:input_type -> federator.v1.ListOperatorsRequest
+	75,  // 153: federator.v1.Operator.DeleteOperator:input_type -> federator.v1.DeleteOperatorRequest
+	87,  // 154: federator.v1.Operator.SignSVID:input_type -> federator.v1.SignSVIDRequest
+	125, // 155: federator.v1.Operator.IssueJWT:input_type -> federator.v1.IssueJWTRequest
+	126, // 156: federator.v1.Operator.GetBundles:input_type -> federator.v1.GetBundlesRequest
+	89,  // 157: federator.v1.Operator.CreateMachineToken:input_type -> federator.v1.CreateMachineTokenRequest
+	92,  // 158: federator.v1.Operator.ListMachineTokens:input_type -> federator.v1.ListMachineTokensRequest
+	68,  // 159: federator.v1.Operator.RevokeMachineToken:input_type -> federator.v1.RevokeTokenRequest
+	94,  // 160: federator.v1.Operator.PutTrustDomain:input_type -> federator.v1.PutTrustDomainRequest
+	96,  // 161: federator.v1.Operator.ListTrustDomains:input_type -> federator.v1.ListTrustDomainsRequest
+	98,  // 162: federator.v1.Operator.RequireMTLS:input_type -> federator.v1.RequireMTLSRequest
+	101, // 163: federator.v1.Operator.ListMTLS:input_type -> federator.v1.ListMTLSRequest
+	103, // 164: federator.v1.Operator.DeleteMTLS:input_type -> federator.v1.DeleteMTLSRequest
+	105, // 165: federator.v1.Operator.ListXDSServers:input_type -> federator.v1.ListXDSServersRequest
+	107, // 166: federator.v1.Operator.ListXDSClients:input_type -> federator.v1.ListXDSClientsRequest
+	127, // 167: federator.v1.Operator.GetXDSConfig:input_type -> federator.v1.XDSConfigRequest
+	77,  // 168: federator.v1.Operator.Leave:input_type -> federator.v1.LeaveRequest
+	128, // 169: federator.v1.Operator.RemoveRegion:input_type -> federator.v1.RemoveRegionRequest
+	110, // 170: federator.v1.Operator.SetRegionTrust:input_type -> federator.v1.SetRegionTrustRequest
+	112, // 171: federator.v1.Operator.ListRegionTrust:input_type -> federator.v1.ListRegionTrustRequest
+	79,  // 172: federator.v1.Operator.Backup:input_type -> federator.v1.BackupRequest
+	81,  // 173: federator.v1.Operator.KeyringStatus:input_type -> federator.v1.KeyringStatusRequest
+	84,  // 174: federator.v1.Operator.RotateKeyring:input_type -> federator.v1.RotateKeyringRequest
+	129, // 175: federator.v1.Operator.CAStatus:input_type -> federator.v1.CAStatusRequest
+	130, // 176: federator.v1.Operator.ChangeCA:input_type -> federator.v1.ChangeCARequest
+	1,   // 177: federator.v1.Operator.Version:output_type -> federator.v1.VersionResponse
+	3,   // 178: federator.v1.Operator.Status:output_type -> federator.v1.StatusResponse
+	10,  // 179: federator.v1.Operator.Check:output_type -> federator.v1.CheckResponse
+	14,  // 180: federator.v1.Operator.Members:output_type -> federator.v1.MembersResponse
+	17,  // 181: federator.v1.Operator.Services:output_type -> federator.v1.ServicesResponse
+	22,  // 182: federator.v1.Operator.Endpoints:output_type -> federator.v1.EndpointsResponse
+	25,  // 183: federator.v1.Operator.Resolve:output_type -> federator.v1.ResolveResponse
+	34,  // 184: federator.v1.Operator.ListAudit:output_type -> federator.v1.ListAuditResponse
+	86,  // 185: federator.v1.Operator.GetTrust:output_type -> federator.v1.GetTrustResponse
+	38,  // 186: federator.v1.Operator.CheckExport:output_type -> federator.v1.CheckExportResponse
+	42,  // 187: federator.v1.Operator.PlanDrill:output_type -> federator.v1.PlanDrillResponse
+	49,  // 188: federator.v1.Operator.StartDrill:output_type -> federator.v1.DrillInfo
+	49,  // 189: federator.v1.Operator.StopDrill:output_type -> federator.v1.DrillInfo
+	49,  // 190: federator.v1.Operator.ExtendDrill:output_type -> federator.v1.DrillInfo
+	47,  // 191: federator.v1.Operator.ListDrills:output_type -> federator.v1.ListDrillsResponse
+	49,  // 192: federator.v1.Operator.GetDrill:output_type -> federator.v1.DrillInfo
+	53,  // 193: federator.v1.Operator.ReportDrill:output_type -> federator.v1.ReportDrillResponse
+	58,  // 194: federator.v1.Operator.OpenGate:output_type -> federator.v1.GateInfo
+	58,  // 195: federator.v1.Operator.CloseGate:output_type -> federator.v1.GateInfo
+	57,  // 196: federator.v1.Operator.ListGates:output_type -> federator.v1.ListGatesResponse
+	60,  // 197: federator.v1.Operator.ListSchedules:output_type -> federator.v1.ListSchedulesResponse
+	49,  // 198: federator.v1.Operator.RunSchedule:output_type -> federator.v1.DrillInfo
+	64,  // 199: federator.v1.Operator.CreateToken:output_type -> federator.v1.CreateTokenResponse
+	67,  // 200: federator.v1.Operator.ListTokens:output_type -> federator.v1.ListTokensResponse
+	69,  // 201: federator.v1.Operator.RevokeToken:output_type -> federator.v1.RevokeTokenResponse
+	71,  // 202: federator.v1.Operator.CreateOperator:output_type -> federator.v1.CreateOperatorResponse
+	74,  // 203: federator.v1.Operator.ListOperators:output_type -> federator.v1.ListOperatorsResponse
+	76,  // 204: federator.v1.Operator.DeleteOperator:output_type -> federator.v1.DeleteOperatorResponse
+	88,  // 205: federator.v1.Operator.SignSVID:output_type -> federator.v1.SignSVIDResponse
+	131, // 206: federator.v1.Operator.IssueJWT:output_type -> federator.v1.IssueJWTResponse
+	132, // 207: federator.v1.Operator.GetBundles:output_type -> federator.v1.GetBundlesResponse
+	90,  // 208: federator.v1.Operator.CreateMachineToken:output_type -> federator.v1.CreateMachineTokenResponse
+	93,  // 209: federator.v1.Operator.ListMachineTokens:output_type -> federator.v1.ListMachineTokensResponse
+	69,  // 210: federator.v1.Operator.RevokeMachineToken:output_type -> federator.v1.RevokeTokenResponse
+	95,  // 211: federator.v1.Operator.PutTrustDomain:output_type -> federator.v1.TrustDomainInfo
+	97,  // 212: federator.v1.Operator.ListTrustDomains:output_type -> federator.v1.ListTrustDomainsResponse
+	99,  // 213: federator.v1.Operator.RequireMTLS:output_type -> federator.v1.MTLSInfo
+	102, // 214: federator.v1.Operator.ListMTLS:output_type -> federator.v1.ListMTLSResponse
+	104, // 215: federator.v1.Operator.DeleteMTLS:output_type -> federator.v1.DeleteMTLSResponse
+	106, // 216: federator.v1.Operator.ListXDSServers:output_type -> federator.v1.ListXDSServersResponse
+	108, // 217: federator.v1.Operator.ListXDSClients:output_type -> federator.v1.ListXDSClientsResponse
+	133, // 218: federator.v1.Operator.GetXDSConfig:output_type -> federator.v1.XDSConfigResponse
+	78,  // 219: federator.v1.Operator.Leave:output_type -> federator.v1.LeaveResponse
+	134, // 220: federator.v1.Operator.RemoveRegion:output_type -> federator.v1.RemoveRegionResponse
+	111, // 221: federator.v1.Operator.SetRegionTrust:output_type -> federator.v1.SetRegionTrustResponse
+	113, // 222: federator.v1.Operator.ListRegionTrust:output_type -> federator.v1.ListRegionTrustResponse
+	80,  // 223: federator.v1.Operator.Backup:output_type -> federator.v1.BackupResponse
+	82,  // 224: federator.v1.Operator.KeyringStatus:output_type -> federator.v1.KeyringStatusResponse
+	82,  // 225: federator.v1.Operator.RotateKeyring:output_type -> federator.v1.KeyringStatusResponse
+	135, // 226: federator.v1.Operator.CAStatus:output_type -> federator.v1.CAStatusResponse
+	136, // 227: federator.v1.Operator.ChangeCA:output_type -> federator.v1.ChangeCAResponse
+	177, // [177:228] is the sub-list for method output_type
+	126, // [126:177] is the sub-list for method input_type
+	126, // [126:126] is the sub-list for extension type_name
+	126, // [126:126] is the sub-list for extension extendee
+	0,   // [0:126] is the sub-list for field type_name
 }
 
 func init() { file_federator_v1_operator_proto_init() }

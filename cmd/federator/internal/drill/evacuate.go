@@ -32,12 +32,15 @@ const planTimeout = time.Second
 
 const closeConnectionsUsage = "make machines close kept connections between two calls; that ends an open transaction"
 
+const closeAllAfterUsage = "like --close-connections, but this long after the ramp, close them even during a call"
+
 type evacuateFlags struct {
 	cluster, service, reason   string
 	percent                    uint32
 	duration, ramp, returnTime time.Duration
 	stop, force, dryRun, yes   bool
 	closeConnections           bool
+	closeAllAfter              time.Duration
 	probing                    probe
 }
 
@@ -102,8 +105,9 @@ is 3, and the evacuation is in effect for the others.`,
 	flags.BoolVar(&f.stop, "stop", false, "end the evacuation now")
 	flags.BoolVar(&f.force, "force", false, "ignore the policies' safety rules; recorded in the audit trail")
 	flags.BoolVar(&f.closeConnections, "close-connections", false, closeConnectionsUsage)
+	flags.DurationVar(&f.closeAllAfter, "close-all-after", 0, closeAllAfterUsage)
 	f.probing.add(cmd)
-	for _, name := range []string{"probe", "for", "force", "percent", "ramp", "dry-run", "close-connections"} {
+	for _, name := range []string{"probe", "for", "force", "percent", "ramp", "dry-run", "close-connections", "close-all-after"} {
 		usage.Exclusive(cmd, name, "stop")
 	}
 	return cmd
@@ -141,7 +145,8 @@ func (f *evacuateFlags) request(scope catalog.Scope) *evacuationpb.StartRequest 
 		Return:           durationpb.New(f.returnTime),
 		Reason:           f.reason,
 		Force:            f.force,
-		CloseConnections: f.closeConnections,
+		CloseConnections: f.closeConnections || f.closeAllAfter > 0,
+		CloseAllAfter:    durationpb.New(f.closeAllAfter),
 	}
 }
 
@@ -310,7 +315,7 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 		}
 		for _, e := range all {
 			if e.GetCloseConnections() {
-				p.Line("machines close the kept connections of %s", evacuation.ScopeOf(e))
+				p.Line("machines close the kept connections of %s%s", evacuation.ScopeOf(e), closingDeadline(e))
 			}
 			for _, text := range e.GetStillCalling() {
 				p.Line("%s", text)
@@ -335,10 +340,17 @@ func showStarted(p *output.Printer, e *pb.EvacuationInfo) {
 	}
 	warnOfRegions(p, e.GetNotFollowedBy())
 	if e.GetCloseConnections() {
-		p.Line("machines will close its kept connections")
+		p.Line("machines will close its kept connections%s", closingDeadline(e))
 	}
 	noteWhatStays(p, scope)
 	p.Line("to see what still reaches it, run: federator evacuate")
+}
+
+func closingDeadline(e *pb.EvacuationInfo) string {
+	if e.GetCloseAllAfter() == nil {
+		return ""
+	}
+	return fmt.Sprintf(", and after %s even during a call", e.GetCloseAllAfter().AsDuration())
 }
 
 func warnOfRegions(p *output.Printer, notFollowedBy []string) {

@@ -32,6 +32,7 @@ type startFlags struct {
 	errorIncrease           float64
 	calls                   catalog.CallBudget
 	force, closeConnections bool
+	closeAllAfter           time.Duration
 }
 
 func (a *app) drillStartCmd() *cobra.Command {
@@ -88,6 +89,7 @@ func (f *startFlags) add(cmd *cobra.Command) {
 		"by how much a call may exceed the earlier 99th percentile of latency before it is slow")
 	flags.BoolVar(&f.calls.RecordOnly, "record-only", false, "list worse calls in the report, but neither abort nor fail the drill")
 	flags.BoolVar(&f.closeConnections, "close-connections", false, closeConnectionsUsage)
+	flags.DurationVar(&f.closeAllAfter, "close-all-after", 0, closeAllAfterUsage)
 	f.alarms = AddAlarmFlags(cmd)
 	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail and the report")
 	flags.BoolVar(&f.force, "force", false, "start even if the plan is unsafe, and ignore safety rules; recorded in the audit trail")
@@ -119,7 +121,8 @@ func (f *startFlags) spec(cmd *cobra.Command) ([]byte, error) {
 	d.ID = f.id
 	d.Reason = f.reason
 	d.Forced = f.force
-	d.CloseConnections = f.closeConnections
+	d.CloseConnections = f.closeConnections || f.closeAllAfter > 0
+	d.CloseAllAfter = catalog.Duration(f.closeAllAfter)
 	d.Objective = catalog.Duration(f.objective)
 	d.Shape = catalog.Shape{Ramp: catalog.Duration(f.ramp), Hold: catalog.Duration(f.hold), Return: catalog.Duration(f.returnTime)}
 	if d.Alarms, err = f.alarms(); err != nil {

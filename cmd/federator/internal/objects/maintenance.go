@@ -68,6 +68,8 @@ duration, repeat the command.`,
 	flags.DurationVar(&duration, "for", 0, "return the endpoints after this time (default: never)")
 	flags.BoolVar(&spec.CloseConnections, "close-connections", false,
 		"make machines close kept connections between two calls; that ends an open transaction")
+	flags.DurationVar((*time.Duration)(&spec.CloseAllAfter), "close-all-after", 0,
+		"like --close-connections, but after this time, close them even during a call")
 	flags.BoolVar(&request.Force, "force", false, "take out even the last healthy endpoint of a service")
 	flags.BoolVar(&request.DryRun, "dry-run", false, "run the checks, but change nothing")
 	return cmd
