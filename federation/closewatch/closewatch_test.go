@@ -310,6 +310,7 @@ func TestFlappingLinkIsLeftUntilItIsSteady(t *testing.T) {
 		{"outages with a detour", 1700 * time.Millisecond, 2 * time.Second, dark, "south"},
 		{"outages that end before a detour", 800 * time.Millisecond, 2 * time.Second, dark, "south"},
 		{"rare outages", 1700 * time.Millisecond, time.Minute, dark, "east"},
+		{"a second in every 25", time.Second, 24 * time.Second, dark, "east"},
 		{"only the replicas pause", 1700 * time.Millisecond, 2 * time.Second, faults{replicasSilent: true}, "east"},
 		{"they restart with the server", time.Second, 2 * time.Second, faults{replicasSilent: true, endpointsRefuse: true}, "east"},
 	} {
@@ -330,7 +331,7 @@ func TestFlappingLinkIsLeftUntilItIsSteady(t *testing.T) {
 				if got := n.Catalog.Conditions().Detours["east"].Flapping; got != (tt.want == "south") {
 					t.Fatalf("%s: reported as flapping: %t", tt.name, got)
 				}
-				if tt.fault == dark && !slices.Contains(during, "south") {
+				if tt.fault == dark && tt.down > 1200*time.Millisecond && !slices.Contains(during, "south") {
 					t.Fatalf("%s: outage %d had no detour", tt.name, i)
 				}
 			}

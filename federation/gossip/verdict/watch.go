@@ -39,9 +39,10 @@ const (
 	handOver = 5 * time.Second
 	// A silence of minOutage is more than loss or jitter, and earns the path no patience. If it has also used up half of the
 	// patience, it is an outage. A path flaps from its flapLimit'th outage, until it has had none for steadyAfter.
+	// Rarer outages cost fewer calls than a lasting detour is worth, because each has its own doubt.
 	minOutage   = minPatience / 2
 	flapLimit   = 3
-	steadyAfter = 30 * time.Second
+	steadyAfter = 15 * time.Second
 )
 
 // path is what the silences that have ended by themselves show about the way to a region.
