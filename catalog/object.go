@@ -156,15 +156,15 @@ func (p *Policy) IgnoredNetworks() (networks []netip.Prefix) {
 	return networks
 }
 
-// TestRequest is a harmless HTTP GET request to a service. It succeeds with a status from 200 to 299.
+// TestRequest is a harmless HTTP GET request to a service, which succeeds with a status from 200 to 299, or a TCP connection.
 type TestRequest struct {
 	// Port is a TCP port of the service.
 	Port uint32 `json:"port"`
-	// Path begins with a slash, and may have a query.
+	// Path begins with a slash, and may have a query. Without it, the test only opens a connection.
 	Path string `json:"path"`
-	// TLS makes the request use HTTPS. The server's certificate is not verified.
+	// TLS makes the request use TLS. The server's certificate is not verified.
 	TLS bool `json:"tls,omitempty"`
-	// Contains is a text that the body of the response must have.
+	// Contains is a text that the body of the response must have, or without a path the server's greeting.
 	Contains string `json:"contains,omitempty"`
 	// Timeout is how long the whole request may take, from 10ms to 5s. The default is 2s.
 	Timeout *Duration `json:"timeout,omitempty"`

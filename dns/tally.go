@@ -98,6 +98,32 @@ func (s *Server) Tally() Tally {
 	return t
 }
 
+// TallyOf returns the lookups of one service so far, without their latency. An answer with randomly chosen endpoints of several
+// regions counts once for each.
+func (s *Server) TallyOf(service catalog.ServiceName) Tally {
+	t := Tally{Failed: s.tallyIndex.failuresOf(service), Named: map[string]uint64{}}
+	all := *s.stats.Load()
+	entries := s.tallyIndex.list()
+	regionSets := s.tallyIndex.listRegionSets()
+	duplicates := Tally{Named: map[string]uint64{}}
+	for id, c := range entries {
+		if *c.service != service {
+			continue
+		}
+		into := &t
+		if c.wholeRegion { // counts the repeats of one answer within the region; see [tallyIndex]
+			into = &duplicates
+		}
+		n := sum(all, id)
+		into.Lookups += n
+		for _, region := range regionSets[c.regionSet] {
+			into.Named[region] += n
+		}
+	}
+	t.Lookups += t.Failed
+	return t.Since(duplicates)
+}
+
 // Named returns how many answers so far contained an endpoint of a scope.
 //
 // For a cluster, the result is an upper bound. An answer with two of its zones may count twice, and an answer with a
@@ -142,6 +168,24 @@ type tallyIndex struct {
 
 	regionSetIDs map[string]uint32
 	regionSets   [][]string // by ID; only appended to
+
+	// failures counts the failed lookups of each service that has had any.
+	failures map[catalog.ServiceName]uint64
+}
+
+func (c *tallyIndex) countFailure(service catalog.ServiceName) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failures == nil {
+		c.failures = map[catalog.ServiceName]uint64{}
+	}
+	c.failures[service]++
+}
+
+func (c *tallyIndex) failuresOf(service catalog.ServiceName) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failures[service]
 }
 
 // tallyEntry describes one counter.
@@ -360,6 +404,7 @@ func (w *worker) tally(name node, t *table) {
 		st.withoutEndpoints.Add(1)
 		if expectsRecords && w.flags&flagTC == 0 {
 			st.failed.Add(1)
+			w.s.tallyIndex.countFailure(name.service.service.Name)
 		}
 	}
 }

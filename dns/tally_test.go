@@ -178,6 +178,17 @@ func TestTallyCountsAnsweredRegions(t *testing.T) {
 				!maps.Equal(got.Named, tt.want.Named) {
 				t.Errorf("got %+v, want %+v", got, tt.want)
 			}
+			// A service's own tally has the answers with an endpoint and the failures, and nothing of another service.
+			for _, name := range []string{"checkout", "db", "dead", "none"} {
+				var want Tally
+				if strings.Contains(tt.name, name+".shop") && len(tt.want.Named)+int(tt.want.Failed) > 0 {
+					want = tt.want
+				}
+				own := c.TallyOf(catalog.ServiceName{Namespace: "shop", Name: name})
+				if own.Lookups != want.Lookups || own.Failed != want.Failed || !maps.Equal(own.Named, want.Named) {
+					t.Errorf("for %s, got %+v, want %+v", name, own, want)
+				}
+			}
 		})
 	}
 }

@@ -287,7 +287,8 @@ func (v *validator) testRequest(at field, policy string, r catalog.TestRequest) 
 	}
 	_, err := url.ParseRequestURI(r.Path)
 	needsEscaping := func(c rune) bool { return c <= ' ' || c > '~' || c == '#' }
-	if err != nil || !strings.HasPrefix(r.Path, "/") || len(r.Path) > maxRequestText || strings.ContainsFunc(r.Path, needsEscaping) {
+	isValid := err == nil && strings.HasPrefix(r.Path, "/") && len(r.Path) <= maxRequestText && !strings.ContainsFunc(r.Path, needsEscaping)
+	if r.Path != "" && !isValid {
 		v.expect(at.dot("path"), "a percent-encoded path of at most %d bytes that begins with a slash; found %.60q", maxRequestText, r.Path)
 	}
 	if len(r.Contains) > maxRequestText {

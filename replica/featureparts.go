@@ -12,9 +12,9 @@ import (
 	"github.com/federator/federator/dataplane/tunnel"
 	"github.com/federator/federator/dns/counter"
 	"github.com/federator/federator/failover/alarms"
+	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/failover/demand"
 	"github.com/federator/federator/failover/drillrun"
-	"github.com/federator/federator/failover/drillrun/testrequests"
 	"github.com/federator/federator/failover/rollout/errorfailover"
 	"github.com/federator/federator/failover/rollout/rolloutrun"
 	"github.com/federator/federator/failover/whatif"
@@ -51,11 +51,12 @@ type featureParts struct {
 	demand   *demand.Service
 	health   *health.Monitor
 
-	signals  *loadreport.Store
-	drills   *drillrun.Runner
-	rollouts *rolloutrun.Runner
-	kube     *kubecluster.Cluster // nil without Kubernetes
-	load     *loadreport.Service
+	signals   *loadreport.Store
+	calls     *callgraph.Service
+	isolation *drillrun.Isolation
+	rollouts  *rolloutrun.Runner
+	kube      *kubecluster.Cluster // nil without Kubernetes
+	load      *loadreport.Service
 
 	queues     callQueues
 	xds        *xdsserver.Port
@@ -90,35 +91,34 @@ func (r *featureParts) openViews() error {
 	)
 }
 
-// openFailover builds the demand of services, and the runners of drills and rollouts.
-func (r *featureParts) openFailover() (err error) {
-	lookedUp := func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string {
-		return r.lookups.InRegion(ctx).Callers(since)
+// openFailover builds the demand of services, the call graph, and the runner of rollouts.
+func (r *featureParts) openFailover() error {
+	r.arrivals = &arrivals.Service{
+		Catalog:  r.catalog,
+		Exchange: r.exchange,
+		Departed: r.history.Departed,
+		Clients: func(window time.Duration, withHistory bool) ([]*arrivalspb.Client, bool) {
+			return calljudge.Clients(r.signals, window, withHistory)
+		},
 	}
-	r.arrivals = &arrivals.Service{Catalog: r.catalog, Exchange: r.exchange}
 	r.demand = demand.NewService(demand.Config{
-		Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial, LookedUp: lookedUp,
+		Region: r.info.Replica.Region, Catalog: r.catalog, Members: r.members, Dial: r.peers.Dial, LookedUp: r.lookedUp,
 		Query: func(ctx context.Context, server, query string) (float64, error) {
 			return alarms.QueryNamed(ctx, r.cfg.AlarmCredentials, server, query)
 		},
 		Served: func(ctx context.Context) arrivals.View {
-			return arrivals.NewView(r.arrivals.Read(ctx, &arrivalspb.Selection{OnlyLoads: true}))
+			return r.arrivals.Look(ctx, &arrivalspb.Selection{OnlyLoads: true})
 		},
 	})
 	r.arrivals.Loads = r.demand.Loads
-	r.drills = &drillrun.Runner{Region: r.region, Members: r.members, Peers: r.peers, Catalog: r.catalog, Gate: r.peers.Dialer.Gate, Log: r.log}
-	r.drills.AlarmCredentials = r.cfg.AlarmCredentials
-	if r.drills.Metrics, err = drillrun.NewMetrics(r.metrics); err != nil {
+	metrics, err := drillrun.NewMetrics(r.metrics)
+	if err != nil {
 		return err
 	}
+	r.isolation = &drillrun.Isolation{Region: r.info.Replica.Region, Catalog: r.catalog, Gate: r.peers.Dialer.Gate, Log: r.log, Metrics: metrics}
 	const noPreviousDrill = ""
-	r.drills.CutOff(noPreviousDrill) // blocks the other regions again if the cache shows a running isolation drill
-	r.drills.LookedUp = lookedUp
-	r.drills.LookedUpAnywhere = func(ctx context.Context) map[catalog.ServiceName][]string {
-		return r.lookups.Anywhere(ctx).Callers(time.Time{})
-	}
-	r.drills.Arrivals = r.arrivals
-	r.drills.Calls = &callgraph.Service{
+	r.isolation.CutOff(noPreviousDrill) // blocks the other regions again if the cache shows a running isolation drill
+	r.calls = &callgraph.Service{
 		TrustDomain: r.info.TrustDomain, Catalog: r.catalog, Exchange: r.exchange, Load: r.signals, External: r.external,
 		Arrivals: r.arrivals.Read,
 	}
@@ -133,6 +133,11 @@ func (r *featureParts) openFailover() (err error) {
 	)
 }
 
+// lookedUp returns the services that were looked up in this region since a time, with the regions of those clients.
+func (r *featureParts) lookedUp(ctx context.Context, since time.Time) map[catalog.ServiceName][]string {
+	return r.lookups.InRegion(ctx).Callers(since)
+}
+
 func (r *featureParts) openKubernetes() (err error) {
 	k := r.cfg.Kubernetes
 	if !k.Enabled {
@@ -142,7 +147,7 @@ func (r *featureParts) openKubernetes() (err error) {
 		Access: kube.Access{Kubeconfig: k.Kubeconfig, Context: k.Context}, Namespace: k.Namespace,
 		Rights: cmp.Or(r.pod, &Pod{}).Rights, Sidecars: k.Sidecars.Enabled,
 		Ingress: r.ingress.Store, External: r.external, TLS: r.tls(), Resolvers: r.cfg.DNS.ClusterResolvers,
-		Region: r.region, Members: r.members, Drills: r.drills, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded,
+		Region: r.region, Members: r.members, Rollouts: r.rollouts, Catalog: r.catalog, Loaded: r.ready.Loaded,
 		PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		DeadNodes: deadnodes.New(r.cfg.DefaultCheckNetworks, probe.NewChecker().Once, r.log),
 	})
@@ -163,7 +168,6 @@ func (r *featureParts) openLoad() error {
 		Store: r.signals, Region: r.info.Replica.Region, TrustDomain: r.info.TrustDomain,
 		Members: r.members, Dial: r.dialAfterReplication, Metrics: r.metrics, Names: serviceNames{r},
 	})
-	r.drills.Tests = testrequests.NewSender(r.catalog, r.clustersetIPs)
 	return r.metrics.Register(health.ObjectivesCollector(r.objectives))
 }
 

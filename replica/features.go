@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/connprobe"
+	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/failover/failback"
 	"github.com/federator/federator/failover/rollout/errorfailover"
@@ -46,8 +47,8 @@ func (r *Replica) listFeatures() []feature.Feature {
 	plans := r.drillService(store)
 	whatIf := &whatif.Service{
 		Catalog: r.catalog,
-		Graph:   r.drills.Calls.Graph,
-		Traffic: func() map[catalog.ServiceName]map[string]float64 { return r.drills.MeasuredTraffic() },
+		Graph:   r.calls.Graph,
+		Traffic: func() map[catalog.ServiceName]map[string]float64 { return drillrun.MeasuredTraffic(r.signals) },
 		Voters:  &whatif.Voters{Members: r.members, Peers: r.peers, Stats: r.region.Stats, Alive: r.gossip.Alive},
 	}
 	features := []feature.Feature{
@@ -66,13 +67,10 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.demand.Feature(),
 		errorfailover.Feature(&errorfailover.Runner{Region: region, Catalog: r.catalog, Store: r.load.Store, Raft: r.region, Log: r.log}),
 		r.drills.Feature(r.clock.Guard),
-		r.drills.Calls.Feature(),
+		r.calls.Feature(),
 		whatIf.Feature(),
 		r.outside.Feature(),
-		(&evacuation.Service{
-			Store: store, World: plans.PlanWorld, Load: r.load.Store,
-			Arrivals: r.arrivals.Read, OnlyReportingClients: r.drills.OnlyReportingClients, TestStandbys: r.drills.TestStandbys,
-		}).Feature(r.region),
+		(&evacuation.Service{Store: store, World: plans.PlanWorld, Callers: r.drills.Callers, TestStandbys: r.drills.TestStandbys}).Feature(r.region),
 		failback.Feature(&failback.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Log: r.log}, &failback.Service{Store: store}),
 		r.rollouts.Feature(callers.Meta),
 		r.taps(callers.Meta),

@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/feature"
@@ -76,8 +77,9 @@ func (r *Replica) drillService(store *objectapi.Store) *drillrun.Service {
 	return &drillrun.Service{
 		Store:           store,
 		Random:          rand.Reader,
-		MeasuredTraffic: r.drills.MeasuredTraffic,
-		CallGraph:       r.drills.Calls.Graph,
+		MeasuredTraffic: func() drill.Traffic { return drillrun.MeasuredTraffic(r.signals) },
+		Callers:         r.drills.Callers,
+		CallGraph:       r.calls.Graph,
 		Polls:           r.drills.Polls,
 		TestStandbys:    r.drills.TestStandbys,
 	}

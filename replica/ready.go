@@ -78,9 +78,6 @@ func (r *Replica) serveClients(ctx context.Context) error {
 	if address := r.cfg.Listen.Outside; address != "" && address != "off" {
 		g.Go(func() error { return r.outside.Server.Run(ctx, address) })
 	}
-	if r.kube != nil {
-		r.drills.Sampler.KeptNames = r.kube.Writer.LookUpKeptNames
-	}
 	g.Go(func() error { return r.drills.Sampler.Run(ctx) })
 	return g.Wait()
 }

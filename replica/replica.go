@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/dns"
+	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/federation/addresses"
 	"github.com/federator/federator/federation/datadir"
@@ -41,6 +42,7 @@ type Replica struct {
 
 	outside   *outside.Service
 	settings  *settings.Service
+	drills    *drillrun.Runner
 	dns       *dns.Server // nil unless the replica serves DNS
 	publicDNS *dns.Server // nil unless the replica serves the public zone
 	socket    localSocket

@@ -12,6 +12,8 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dns"
 	"github.com/federator/federator/failover/drillrun"
+	"github.com/federator/federator/failover/drillrun/testrequests"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/federation/feature/hide"
 	"github.com/federator/federator/identity"
@@ -32,14 +34,42 @@ func openServing(ctx context.Context, s *sources) (*Replica, error) {
 	r := &Replica{sources: s}
 	r.settings = &settings.Service{Exchange: r.exchange, Zone: r.cfg.Zone, TTL: time.Duration(*r.cfg.DNS.TTL), InPod: r.pod != nil}
 	r.settings.Set(r.cfg.sharedSettings())
-	return r, inOrder(r.openOutside, func() error { return r.openDNS(ctx) }, r.openAdmission, r.openServers, r.openListeners)
+	return r, inOrder(r.openOutside, func() error { return r.openDNS(ctx) }, r.openDrills, r.openAdmission, r.openServers, r.openListeners)
 }
 
 // openOutside builds the server that a team's own DNS provider polls.
 func (r *Replica) openOutside() error {
 	r.outside = &outside.Service{Server: outside.NewServer(r.catalog, r.allGaps, r.log), Exchange: r.exchange}
-	r.drills.Polls = r.outside.PollsOf
 	return r.metrics.Register(r.outside.Server.Collector())
+}
+
+// openDrills builds the runner of drills, which judges them by the answers of the DNS servers.
+func (r *Replica) openDrills() error {
+	var servers drillrun.Tallies
+	for _, server := range []*dns.Server{r.publicDNS, r.dns} {
+		if server != nil {
+			servers = append(servers, server)
+		}
+	}
+	var keptNames func(catalog.Scope) catalog.SampleBucket
+	if r.kube != nil {
+		keptNames = r.kube.Writer.LookUpKeptNames
+	}
+	r.drills = &drillrun.Runner{
+		Proposer:         drillrun.Proposer{Region: r.region, Members: r.members, Catalog: r.catalog},
+		Peers:            r.peers,
+		Log:              r.log,
+		Metrics:          r.isolation.Metrics,
+		Isolation:        r.isolation,
+		Sampler:          drillrun.NewSampler(servers, keptNames, r.catalog, r.signals),
+		AlarmCredentials: r.cfg.AlarmCredentials,
+		Calls:            r.calls,
+		Callers:          ledger.NewReader(r.arrivals),
+		Tests:            testrequests.NewSender(r.catalog, r.clustersetIPs),
+		LookedUp:         r.lookedUp,
+		Polls:            r.outside.PollsOf,
+	}
+	return nil
 }
 
 // callWorkers is the number of gRPC workers, which keep their stacks between calls. Growing a new stack is a twentieth of the cost
@@ -152,10 +182,6 @@ func (r *Replica) openDNS(ctx context.Context) (err error) {
 	if err := r.openPublicDNS(); err != nil {
 		return err
 	}
-	var dnsServers drillrun.Tallies // drills are judged by the answers that these servers count
-	if r.publicDNS != nil {
-		dnsServers = append(dnsServers, r.publicDNS)
-	}
 	listen := r.cfg.Listen.DNS
 	if len(listen) == 0 && r.info.Replica.DNSAddress != "" {
 		address, err := r.addrs.DNSAddress(ctx)
@@ -165,7 +191,6 @@ func (r *Replica) openDNS(ctx context.Context) (err error) {
 		listen = []string{address}
 	}
 	if len(listen) == 0 {
-		r.drills.Sampler = drillrun.NewSampler(dnsServers, r.catalog, r.load.Store)
 		return nil
 	}
 	config := dns.Config{
@@ -188,7 +213,6 @@ func (r *Replica) openDNS(ctx context.Context) (err error) {
 	if err == nil {
 		r.ready.DNS = r.dns
 		r.ready.AwaitsCluster = r.awaitsCluster
-		r.drills.Sampler = drillrun.NewSampler(append(dnsServers, r.dns), r.catalog, r.load.Store)
 	}
 	return err
 }

@@ -49,7 +49,7 @@ func (r *sources) openPublisher() error {
 	checker.Dial = r.addrs.MarkOffline(checker.Dial)
 	checkOnce := r.probeFault.watch(ignoreInterrupted(checker.Once, r.addrs.AddressLost))
 	// The observer decides which regions are reachable. Its probes fail on purpose while a drill isolates this region.
-	r.observer = reachability.New(r.catalog, r.reach, r.drills.UnlessCutOff(checkOnce), r.log)
+	r.observer = reachability.New(r.catalog, r.reach, r.isolation.UnlessCutOff(checkOnce), r.log)
 	r.observer.Tunnels = r.tunnelTo
 	r.observer.SilentClusters = r.reach.silentClusters
 	r.observer.Changed = r.reach.changed

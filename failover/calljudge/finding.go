@@ -44,7 +44,7 @@ type Finding struct {
 	Cause     signals.Cause    `json:"cause,omitempty"`
 	// Detail describes bad calls that have no Cause.
 	Detail string `json:"detail,omitempty"`
-	// Silent is true if no call has been answered at all. Calls is then the number that was due.
+	// Silent is true if no call has been answered at all. Calls is then the number that was due. Only releases before 0.9 set it.
 	Silent bool `json:"silent,omitempty"`
 	// Hanging is true if the server has accepted calls, and answers none. Calls is then the number that wait.
 	Hanging bool `json:"hanging,omitempty"`

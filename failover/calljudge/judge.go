@@ -367,3 +367,8 @@ func (j *Judge) Seen() (calls uint64, services int) { return j.calls, len(j.targ
 
 // TestRequests returns how many of the calls were those of [TestCaller].
 func (j *Judge) TestRequests() uint64 { return j.testRequests }
+
+// Enforced reports whether worse calls abort and fail a drill. A fault is meant to make calls worse, so it needs a budget.
+func Enforced(d *catalog.Drill) bool {
+	return !d.Calls.RecordOnly && (d.Kind != catalog.DrillFault || d.Calls != catalog.CallBudget{})
+}

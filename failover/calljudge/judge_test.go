@@ -1,10 +1,8 @@
 package calljudge
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -185,21 +183,5 @@ func TestSamplesCountEachCallOnce(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
-	}
-}
-
-func TestEncodeFitsIntoAnObject(t *testing.T) {
-	long := strings.Repeat("x", 400)
-	r := Result{
-		Worse:    slices.Repeat([]Finding{{Service: long, Caller: long}}, 1000),
-		Stranded: slices.Repeat([]Stranded{{Caller: long, Service: long, Why: long}}, 1000),
-	}
-	spec := r.Encode()
-	var got Result
-	if err := json.Unmarshal(spec, &got); err != nil {
-		t.Fatal(err)
-	}
-	if len(spec) > catalog.MaxSpec || len(got.Worse) == 0 || len(got.Stranded) == 0 || len(got.Worse)+len(got.Stranded)+got.Unlisted != 2000 {
-		t.Errorf("found %d bytes with %d and %d entries, and %d unlisted", len(spec), len(got.Worse), len(got.Stranded), got.Unlisted)
 	}
 }

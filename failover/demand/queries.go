@@ -45,6 +45,8 @@ type query struct {
 	// load is the last result, and loadAt when this leader asked for it.
 	load   float64
 	loadAt time.Time
+	// hasSeenTraffic is true once a result was above 0.
+	hasSeenTraffic bool
 	// problem is the error of the last attempt.
 	problem string
 }
@@ -151,6 +153,7 @@ func (q *queries) ask(ctx context.Context, name catalog.ServiceName, one *query,
 	one.problem = ""
 	one.load = load
 	one.loadAt = one.asked
+	one.hasSeenTraffic = one.hasSeenTraffic || load > 0
 	if predicted.servesOwnClients { // otherwise the load says nothing about them, and the regions that serve them follow its changes
 		one.observe(load)
 	}
@@ -233,6 +236,7 @@ func (q *queries) loads() (loads []*arrivalspb.Load) {
 				RequestsPerSecond: one.load,
 				Age:               durationpb.New(time.Since(one.loadAt)),
 				Window:            durationpb.New(windowOf(one.spec.Query)),
+				HasSeenTraffic:    one.hasSeenTraffic,
 			})
 		}
 	}

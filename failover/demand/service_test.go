@@ -71,7 +71,7 @@ func (n *network) served(context.Context) arrivals.View {
 	for _, r := range n.replicas {
 		list.Loads = append(list.Loads, r.Loads()...)
 	}
-	return arrivals.NewView(list)
+	return arrivals.NewView(list, 0, arrivals.Residents{})
 }
 
 func noLookups(context.Context, time.Time) map[catalog.ServiceName][]string { return nil }

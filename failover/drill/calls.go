@@ -6,31 +6,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/failover/calljudge"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/lists"
 )
 
-// Each region compares its clients' calls during a drill with a baseline from before it. Calls are "worse" if more of them fail or
-// are slow. They are "stranded" if they still go into the drill's scope, and so would fail if the scope were really lost.
-
-// worseCalls returns the reasons why a region fails because of its calls.
-func (s *Story) worseCalls(r *RegionReport) (why []string) {
-	if r.Calls == nil || !calljudge.Enforced(&s.Drill.Drill) {
-		return nil
-	}
-	why = lists.Map(r.Calls.Worse, func(f calljudge.Finding) string { return stripControls(f.String()) })
-	return brief.Most(why, 3)
-}
-
 type callTotals struct {
-	calls, testRequests       uint64
-	worse, stranded, unlisted int           // unlisted counts the findings that the regions' lists leave out
-	judged                    int           // the number of regions that have compared their calls with the baseline
-	unjudged                  []string      // the regions that have reported only their DNS answers
-	partial                   []string      // the regions that have compared only a part of the drill
-	baseline                  time.Duration // the shortest baseline of any region with calls
+	calls, testRequests uint64
+	worse, unlisted     int           // unlisted counts the findings that the regions' lists leave out
+	judged              int           // the number of regions that have compared their calls with the baseline
+	unjudged            []string      // the regions that have reported only their DNS answers
+	partial             []string      // the regions that have compared only a part of the drill
+	baseline            time.Duration // the shortest baseline of any region with calls
 }
 
 func (r *Report) callTotals() (t callTotals) {
@@ -48,37 +35,12 @@ func (r *Report) callTotals() (t callTotals) {
 		t.calls += region.Calls.Calls
 		t.testRequests += region.Calls.TestRequests
 		t.worse += len(region.Calls.Worse)
-		t.stranded += len(region.Calls.Stranded)
 		t.unlisted += region.Calls.Unlisted
 		if region.Calls.Partial {
 			t.partial = append(t.partial, region.Region)
 		}
 	}
 	return t
-}
-
-// caveats returns what a drill that has passed does not prove.
-func (r *Report) caveats() (out []string) {
-	t := r.callTotals()
-	if t.judged == 0 {
-		return nil
-	}
-	if t.calls == 0 && r.Kind != catalog.DrillFault && len(r.missingProof()) == 0 {
-		out = append(out, "no calls were seen, so the drill does not show that the application worked")
-	}
-	if t.calls > 0 && t.testRequests == t.calls {
-		out = append(out, "all calls were the replicas' test requests, which do not pass the clients' own routes and firewalls")
-	}
-	if t.worse > 0 {
-		out = append(out, "calls got worse, which this drill only records")
-	}
-	if t.stranded > 0 {
-		out = append(out, "some calls would fail in a real loss")
-	}
-	if len(t.unjudged) > 0 {
-		out = append(out, "the calls of "+strings.Join(t.unjudged, ", ")+" were not judged")
-	}
-	return out
 }
 
 // describeCalls says what was judged. It returns "" while no region has reported anything.
@@ -127,28 +89,30 @@ type callList struct {
 // callRow describes calls of the clients in one region.
 type callRow struct{ Region, What string }
 
-// callLists returns the calls that got worse, that would fail in a real loss, and that were not moved. It leaves out an empty list.
+// callLists returns the calls that got worse, and the ledger of callers. It leaves out an empty list.
 func (r *Report) callLists() []callList {
 	worse := callList{Title: "Calls that got worse"}
-	stranded := callList{Title: "Calls that would fail in a real loss"}
-	unmoved := callList{Title: "Traffic that the drill did not test"}
-	stayed := callList{Title: "Clients that did not follow in time"}
+	callers := callList{Title: "Callers of the scope"}
 	for _, region := range r.Regions {
-		if region.Calls == nil {
+		e := region.Calls
+		if e == nil {
 			continue
 		}
-		for _, text := range printable(slices.Concat(region.departure().Stayed, region.departure().Late)) {
-			stayed.Rows = append(stayed.Rows, callRow{region.Region, text})
-		}
-		for _, f := range region.Calls.Worse {
+		for _, f := range e.Worse {
 			worse.Rows = append(worse.Rows, callRow{region.Region, stripControls(f.String())})
 		}
-		for _, s := range region.Calls.Stranded {
-			stranded.Rows = append(stranded.Rows, callRow{region.Region, stripControls(s.String())})
+		sentences := e.sentences()
+		if l := e.Ledger; l != nil {
+			place, _, _ := strings.Cut(r.Scope, ", service ")
+			sentences = lists.Map(l.Entries, func(entry ledger.Entry) string { return entry.Describe(place) })
+			if l.Unlisted > 0 {
+				sentences = append(sentences, brief.Count(l.Unlisted, "more caller")+" did no worse")
+			}
+			sentences = append(sentences, lists.Map(l.Limits, ledger.Limit.String)...)
 		}
-		for _, text := range slices.Concat(region.Calls.Unmoved, region.departure().Unknown) {
-			unmoved.Rows = append(unmoved.Rows, callRow{region.Region, stripControls(text)})
+		for _, text := range printable(sentences) {
+			callers.Rows = append(callers.Rows, callRow{region.Region, text})
 		}
 	}
-	return slices.DeleteFunc([]callList{worse, stayed, stranded, unmoved}, func(l callList) bool { return len(l.Rows) == 0 })
+	return slices.DeleteFunc([]callList{worse, callers}, func(l callList) bool { return len(l.Rows) == 0 })
 }

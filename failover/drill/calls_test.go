@@ -2,6 +2,8 @@ package drill
 
 import (
 	"bytes"
+	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,92 +11,137 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/calljudge"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/telemetry/callgraph"
+	"github.com/federator/federator/test/support/must"
 )
 
-// drillWithCalls is a drill whose lookups passed. us-west has the given result, and the other regions saw no calls.
-func drillWithCalls(west calljudge.Result) Story {
+// drillWithCalls is a drill whose lookups passed. us-west has the given evidence, and the other regions saw no calls.
+func drillWithCalls(west Evidence) Story {
 	s := passedDrill()
 	west.Complete = true
 	west.Baseline = seconds(300)
-	s.Calls = map[string]*calljudge.Result{"asia-east": {Complete: true}, "eu-central": {Complete: true}, "us-west": &west}
+	if west.Ledger == nil {
+		west.Ledger = &ledger.Result{}
+	}
+	idle := Evidence{Complete: true, Ledger: &ledger.Result{}}
+	s.Evidence = map[string]*Evidence{"asia-east": new(idle), "eu-central": new(idle), "us-west": &west}
 	return s
 }
 
-var (
-	failingCheckout = calljudge.Finding{
-		Service: "shop/checkout", Kind: signals.Federated, Region: "eu-central", Cluster: "eu-1", Cause: signals.ServerError,
-		Calls: 80, Percent: 100, PercentBefore: new(0.1), Support: calljudge.Several,
-	}
-	strandedLedger = calljudge.Stranded{
-		Caller:  "shop/checkout",
-		Service: "shop/ledger",
-		Calls:   70,
-		Why:     "has no usable endpoint outside us-west",
-	}
-)
+// failingCheckout says that all 80 calls to eu-central failed.
+var failingCheckout = calljudge.Finding{
+	Service: "shop/checkout", Kind: signals.Federated, Region: "eu-central", Cluster: "eu-1", Cause: signals.ServerError,
+	Calls: 80, Percent: 100, PercentBefore: new(0.1), Support: calljudge.Several,
+}
 
-// A drill whose DNS lookups passed still fails if clients' calls got worse than before it, unless it only records them. Missing
-// data, and calls that still went into the drilled region, add a caveat to a pass.
-func TestVerdictFollowsFromTheCalls(t *testing.T) {
-	// drillWithCalls sets the result of us-west, one of three regions. In failingCheckout, all 80 calls to eu-central failed.
-	worse := calljudge.Result{Calls: 900, Worse: []calljudge.Finding{failingCheckout}}
-	recorded := drillWithCalls(worse)
-	recorded.Drill.Calls.RecordOnly = true
-	withoutSamples := drillWithCalls(worse)
-	withoutSamples.Samples = nil
-	olderRegion := drillWithCalls(calljudge.Result{Calls: 900})
-	delete(olderRegion.Calls, "asia-east")
+func callerThat(fate ledger.Fate) *ledger.Result {
+	return &ledger.Result{Entries: []ledger.Entry{{Service: "shop/checkout", Source: ledger.Machine, Caller: "10.0.0.7", Fate: fate}}}
+}
+
+// A drill whose lookups passed has passed only if nothing is against it, and nothing limits its result.
+func TestVerdictFollowsFromTheEvidence(t *testing.T) {
+	worse := Evidence{Calls: 900, Worse: []calljudge.Finding{failingCheckout}}
+	changed := func(west Evidence, change func(*Story)) Story {
+		s := drillWithCalls(west)
+		change(&s)
+		return s
+	}
+	fault := func(s *Story) {
+		s.Drill.Kind = catalog.DrillFault
+		s.samplesOf("us-west").Buckets[0].Requests.Total = 1
+	}
+	withBudget := func(s *Story) {
+		fault(s)
+		s.Drill.Calls.MaxErrorIncreasePercent = 500
+	}
+	dependency := &ledger.Result{Limits: []ledger.Limit{{Code: ledger.Dependency, Names: []string{"shop/db"}}}}
 	for _, c := range []struct {
-		name       string
-		story      Story
-		verdict    Verdict
-		lastReason string // a part of the last entry of Report.Why
+		name    string
+		story   Story
+		verdict Verdict
+		reason  string
 	}{
-		{name: "no worse", story: drillWithCalls(calljudge.Result{Calls: 900}), verdict: Passed, lastReason: "in 3 regions"},
-		{
-			name:       "worse",
-			story:      drillWithCalls(worse),
-			verdict:    Failed,
-			lastReason: "us-west: 100 % of 80 calls to shop/checkout failed in eu-central",
-		},
-		{name: "worse, before the samples arrive", story: withoutSamples, verdict: Failed, lastReason: "to shop/checkout failed"},
-		{name: "only recorded", story: recorded, verdict: Passed, lastReason: "calls got worse"},
-		{name: "no calls", story: drillWithCalls(calljudge.Result{}), verdict: Passed, lastReason: "no calls were seen"},
-		{
-			name:       "calls into the scope",
-			story:      drillWithCalls(calljudge.Result{Calls: 900, Stranded: []calljudge.Stranded{strandedLedger}}),
-			verdict:    Passed,
-			lastReason: "would fail in a real loss",
-		},
-		{
-			name:       "a region of an earlier release",
-			story:      olderRegion,
-			verdict:    Passed,
-			lastReason: "the calls of asia-east were not judged",
-		},
+		{"a caller that arrived", drillWithCalls(Evidence{Ledger: callerThat(ledger.Arrived)}), Passed, "shop/checkout left"},
+		{"one that vanished", drillWithCalls(Evidence{Ledger: callerThat(ledger.Vanished)}), Failed, "10.0.0.7"},
+		{"one that stayed", drillWithCalls(Evidence{Ledger: callerThat(ledger.Stayed)}), Failed, "10.0.0.7"},
+		{"an open connection", drillWithCalls(Evidence{Ledger: callerThat(ledger.Open)}), Unproven, "10.0.0.7"},
+		{"an idle caller", drillWithCalls(Evidence{Ledger: callerThat(ledger.Idle)}), Unproven, "10.0.0.7"},
+		{"a fate of a later release", drillWithCalls(Evidence{Ledger: callerThat("new")}), Unproven, "10.0.0.7"},
+		{"a dependency", drillWithCalls(Evidence{Ledger: dependency}), Unproven, "shop/db"},
+		{"a new leader", drillWithCalls(Evidence{Partial: true}), Unproven, "leader"},
+		{"worse calls", drillWithCalls(worse), Failed, "us-west: 100 % of 80 calls to shop/checkout failed in eu-central"},
+		{"worse calls, and no samples yet", changed(worse, func(s *Story) { s.Samples = nil }), Failed, "shop/checkout failed"},
+		{"worse calls that are only recorded", changed(worse, func(s *Story) { s.Drill.Calls.RecordOnly = true }), Unproven, "got worse"},
+		{"a region without evidence", changed(Evidence{}, func(s *Story) { delete(s.Evidence, "asia-east") }), Unproven, "asia-east"},
+		{"a region of 0.8", changed(Evidence{}, func(s *Story) { s.Evidence["us-west"].Ledger = nil }), Unproven, "us-west"},
+		{"a fault that nothing judges", changed(Evidence{Calls: 9}, fault), Unproven, "nothing judges"},
+		{"a fault with a budget, and no calls to judge", changed(Evidence{}, withBudget), Unproven, "nothing judges"},
+		{"a fault with a budget", changed(Evidence{Calls: 9}, withBudget), Passed, "injected"},
+		{"a stored verdict", changed(worse, func(s *Story) {
+			s.Evidence[s.Drill.Region].Final = &Judgement{Unproven, []string{"as it was"}}
+		}), Unproven, "as it was"},
 	} {
 		r := MakeReport(c.story)
-		if r.Verdict != c.verdict || !strings.Contains(r.Why[len(r.Why)-1], c.lastReason) {
-			t.Errorf("%s: expected %s and %q, found %s and %q", c.name, c.verdict, c.lastReason, r.Verdict, r.Why)
+		if r.Verdict != c.verdict || !strings.Contains(strings.Join(r.Why, "; "), c.reason) {
+			t.Errorf("%s: expected %s and %q, found %s and %q", c.name, c.verdict, c.reason, r.Verdict, r.Why)
 		}
 	}
 }
 
-func TestReportListsCalls(t *testing.T) {
-	r := MakeReport(drillWithCalls(calljudge.Result{
-		Calls:    900,
-		Worse:    []calljudge.Finding{failingCheckout},
-		Stranded: []calljudge.Stranded{strandedLedger},
-	}))
-	var text, page bytes.Buffer
-	if err := r.Text(&text); err != nil {
-		t.Fatal(err)
+// The specs are as releases before 0.9 stored them, and the verdicts are the ones that 0.8.0 gave.
+func TestEarlierDrillsKeepTheirVerdicts(t *testing.T) {
+	const proof, idle = `"proof": {"succeeded": 9, "answered": ["shop/web"]}`, `"proof": {"succeeded": 0}, "departure": {}`
+	for _, c := range []struct {
+		west, others string
+		verdict      Verdict
+	}{
+		{`"calls": 0`, `"calls": 0`, Passed},
+		{`"stranded": [{"caller": "shop/web", "service": "shop/db", "calls": 3, "why": "runs only there"}]`, `"calls": 0`, Passed},
+		{`"unmoved": ["a kept name"]`, `"calls": 0`, Unproven},
+		{proof, `"proof": {"succeeded": 0}`, Passed},
+		{proof, `"calls": 0`, Unproven},
+		{proof + `, "departure": {"left": ["shop/web"], "late": ["a JVM"]}`, idle, Passed},
+		{proof + `, "departure": {"stayed": ["nginx"]}`, idle, Failed},
+		{proof + `, "departure": {"unknown": ["no machine"]}`, idle, Unproven},
+		{proof + `, "departure": {}, "partial": true`, idle, Unproven},
+		{proof, idle, Unproven},
+		{idle, idle, Unproven},
+		{`"proof": {"succeeded": 9, "missing": ["no test request"]}, "departure": {}`, idle, Unproven},
+		{`"proof": {"succeeded": 0, "quiet": ["shop/web"]}, "departure": {}`, proof + `, "departure": {}`, Passed},
+		{`"proof": {"succeeded": 0, "quiet": ["shop/db"]}, "departure": {}`, proof + `, "departure": {}`, Unproven},
+	} {
+		s := passedDrill()
+		s.Evidence = map[string]*Evidence{}
+		for region, fields := range map[string]string{"us-west": c.west, "eu-central": c.others, "asia-east": c.others} {
+			s.Evidence[region] = &Evidence{}
+			must.OK(t, json.Unmarshal([]byte(`{"complete": true, `+fields+`}`), s.Evidence[region]))
+		}
+		if r := MakeReport(s); r.Verdict != c.verdict {
+			t.Errorf("with %s, and elsewhere %s: expected %s, found %s: %q", c.west, c.others, c.verdict, r.Verdict, r.Why)
+		}
 	}
+}
+
+func TestEvidenceKeepsTheWorstCallersWhenItIsTooLarge(t *testing.T) {
+	large := callerThat(ledger.Vanished)
+	large.Entries = append(large.Entries, slices.Repeat([]ledger.Entry{{Caller: strings.Repeat("x", 900), Fate: ledger.Arrived}}, 5000)...)
+	spec := Evidence{Ledger: large}.Encode()
+	var stored Evidence
+	must.OK(t, json.Unmarshal(spec, &stored))
+	if l := stored.Ledger; len(spec) > catalog.MaxSpec || !l.HasFailed() || len(l.Entries)+l.Unlisted != 5001 {
+		t.Errorf("found %d bytes, with %d entries and %d unlisted ones", len(spec), len(l.Entries), l.Unlisted)
+	}
+}
+
+func TestReportListsCalls(t *testing.T) {
+	r := MakeReport(drillWithCalls(Evidence{Calls: 900, Worse: []calljudge.Finding{failingCheckout}, Ledger: callerThat(ledger.Arrived)}))
+	var text, page bytes.Buffer
+	must.OK(t, r.Text(&text))
 	golden(t, "calls.txt", text.Bytes())
-	if err := r.HTML(&page); err != nil || !strings.Contains(page.String(), strandedLedger.String()) {
-		t.Errorf("the page lacks %q: %v", strandedLedger, err)
+	if err := r.HTML(&page); err != nil || !strings.Contains(page.String(), "10.0.0.7") {
+		t.Errorf("the page lacks the caller: %v", err)
 	}
 }
 

@@ -33,11 +33,7 @@ func (ev *evaluator) dependencies() []Finding {
 		return s != nil && hasEndpointsIn(scope, s) && !whatif.OnlyIn(s, ev.before, scope)
 	}
 	var broken []Finding
-	for _, b := range world.Breaks(whatif.Outage{scope}) {
-		// Skip a service outside the drill, and one that would break for lack of its own endpoints, which other findings report.
-		if len(b.Calls) == 0 || !scope.Concerns(b.Service) {
-			continue
-		}
+	for _, b := range ev.world.brokenByCalls(ev.drill) {
 		f := Finding{Code: dependency, Severity: Warns, Subject: "service " + b.Service.String(), Count: 1, Found: b.Reason(),
 			Do: "run what it depends on outside the scope too; these calls work during the drill, but would fail in a real loss"}
 		if moves(b.Service) {

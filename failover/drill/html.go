@@ -58,7 +58,7 @@ func (r *Report) callTables() (tables g.Group) {
 		rows := g.Map(list.Rows, func(row callRow) g.Node {
 			return h.Tr(reportpage.RowHeader(row.Region), reportpage.Cell("what", row.What))
 		})
-		tables = append(tables, reportpage.Table(fmt.Sprint("calls-", i), list.Title, "", []string{"Caller’s region", "Calls"}, rows))
+		tables = append(tables, reportpage.Table(fmt.Sprint("calls-", i), list.Title, "", []string{"Seen by", "Calls"}, rows))
 	}
 	return tables
 }

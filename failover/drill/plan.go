@@ -39,7 +39,7 @@ type Plan struct {
 	// OutsideMoves are the services whose DNS provider or CDN would be told to leave the region, up to [MaxListed].
 	OutsideMoves []outside.Move `json:"outsideMoves,omitempty"`
 	// Verdict is [PlanSafe] or one of the constants beside it. Unknown says why an overload cannot be ruled out, and Untested
-	// which services the drill would prove nothing about.
+	// why the drill could not pass.
 	Verdict  string   `json:"verdict"`
 	Unknown  []string `json:"unknown,omitempty"`
 	Untested []string `json:"untested,omitempty"`
@@ -119,7 +119,8 @@ func MakePlan(w World, d catalog.Drill) Plan {
 		p.OutsideMoves = moves
 		p.Findings = slices.Concat(p.Findings, ev.keptNames(), findings)
 	}
-	p.Unknown, p.Untested = ev.doubts()
+	p.Unknown = ev.doubts()
+	p.Untested = w.obstacles(d)
 	p.Verdict = p.verdict()
 	return p
 }

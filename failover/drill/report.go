@@ -1,13 +1,9 @@
 package drill
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/internal/brief"
 )
 
@@ -78,6 +74,8 @@ type Report struct {
 	Ended    time.Time `json:"ended,omitzero"`
 
 	Verdict Verdict `json:"verdict"`
+	// Final is false while the verdict may still change, because some regions are judging the calls.
+	Final bool `json:"final"`
 	// Why explains the verdict, one sentence each.
 	Why     []string       `json:"why"`
 	Totals  Tally          `json:"totals"`
@@ -120,7 +118,7 @@ type RegionReport struct {
 	P50 catalog.Duration `json:"p50,omitempty"`
 	P99 catalog.Duration `json:"p99,omitempty"`
 	// Calls is nil unless the region has judged the calls of its clients.
-	Calls *calljudge.Result `json:"calls,omitempty"`
+	Calls *Evidence `json:"calls,omitempty"`
 	// Samples counts the region's answers before, during and after the drill.
 	Samples *catalog.DrillSamples `json:"samples,omitempty"`
 }
@@ -144,22 +142,19 @@ func MakeReport(s Story) Report {
 		r.Regions = append(r.Regions, ofRegion)
 		r.Totals.add(ofRegion.Tally)
 	}
-	r.Verdict, r.Why = s.verdict(&r)
-	unmoved := brief.Most(r.unmoved(), 3)
-	switch missing := slices.Concat(unmoved, brief.Most(r.missingProof(), 3), brief.Most(r.unknownDeparture(), 3)); {
-	case r.Verdict == Passed && len(missing) > 0:
-		r.Verdict = Unproven
-		r.Why = slices.Concat(missing, []string{r.proven(r.Why[0])}, r.caveats())
-	case r.Verdict == Unproven:
-		r.Why = slices.Concat(r.Why, unmoved)
-	case r.Verdict == Passed:
-		r.Why = slices.Concat(r.Why, r.describeDeparture(), r.caveats())
+	judgement := s.judge(&r)
+	r.Final = s.isFinal(&r)
+	if e := s.Evidence[drill.Region]; e != nil && e.Final != nil {
+		judgement = *e.Final
+		r.Final = true
 	}
-	if r.Verdict == Unproven && r.Outcome == catalog.OutcomeStopped && !r.Begun.IsZero() {
-		r.Why = slices.Insert(r.Why, 0, "an operator stopped the drill")
-	}
+	r.Verdict = judgement.Verdict
+	r.Why = printable(brief.Most(judgement.Why, maxReasons))
 	return r
 }
+
+// maxReasons limits the sentences that explain a verdict.
+const maxReasons = 30
 
 func (t *Tally) add(o Tally) {
 	t.Lookups += o.Lookups
@@ -172,7 +167,7 @@ func (t *Tally) add(o Tally) {
 }
 
 func (s *Story) region(name string, t times) RegionReport {
-	r := RegionReport{Region: name, Vote: "silent", Samples: s.samplesOf(name), Calls: s.Calls[name]}
+	r := RegionReport{Region: name, Vote: "silent", Samples: s.samplesOf(name), Calls: s.Evidence[name]}
 	if b := s.Drill.Ballot(name); b != nil {
 		r.Reason, r.Extended, r.Acks, r.End = b.Reason, b.Extended, b.Acks, b.End
 		switch {
@@ -193,6 +188,7 @@ func (s *Story) region(name string, t times) RegionReport {
 		}
 	}
 	r.Verdict, r.Why = s.evaluate(&r, t, lastLateAnswer)
+	r.Why = printable(r.Why)
 	return r
 }
 
@@ -216,95 +212,4 @@ func (r *RegionReport) tally(t times) (lastLateAnswer time.Time) {
 		}
 	}
 	return lastLateAnswer
-}
-
-// evaluate passes or fails one region. why collects the reasons to fail. Worse calls fail even a region that sent no samples.
-func (s *Story) evaluate(r *RegionReport, t times, lastLateAnswer time.Time) (Verdict, []string) {
-	why := slices.Concat(s.worseCalls(r), r.stayed())
-	switch {
-	case t.begun.IsZero() && (s.over() || s.Drill.End != nil):
-		return Unproven, []string{"the drill did not run"}
-	case !s.over() && s.Drill.End == nil:
-		return Open, []string{"the drill has not ended yet"}
-	case r.Samples == nil && len(why) == 0 && s.Now.Sub(t.ended) < s.Drill.WatchTime():
-		return Unproven, []string{"the region has not reported its answers yet, and may still be judging the calls after the return"}
-	case r.Samples == nil && len(why) == 0:
-		return Unproven, []string{"the region has not reported its answers"}
-	}
-	if r.Tally.Failed > 0 {
-		why = append(why, brief.Count(int(r.Tally.Failed), "lookup")+" failed")
-	}
-	if s.hasObjective() && r.Tally.Late > 0 {
-		why = append(why, fmt.Sprintf("%s still pointed to %s after the objective of %s; the last one came %s after the ramp",
-			brief.Count(int(r.Tally.Late), "answer"), s.Drill.Scope, time.Duration(s.Drill.Objective), brief.About(lastLateAnswer.Sub(t.shifted))))
-	}
-	if s.hasObjective() && r.Tally.tooManyLateRequests() {
-		why = append(why, fmt.Sprintf("%d of %d xDS requests still went to %s after the objective of %s",
-			r.Tally.LateRequests, r.Tally.TimedRequests, s.Drill.Scope, time.Duration(s.Drill.Objective)))
-	}
-	deadlineInHold := !t.deadline.IsZero() && t.deadline.Before(t.restored) // otherwise no answer could have been late
-	switch {
-	case len(why) > 0:
-		return Failed, why
-	case s.Drill.Kind == catalog.DrillFault:
-		return s.evaluateFault(r)
-	case !r.hasClients() && r.hasProof() && (deadlineInHold || !s.hasObjective()): // the other regions prove the drill, or none does
-		return Passed, []string{"no client asked its replicas"}
-	case !r.hasClients() && !r.hasProof():
-		return Unproven, []string{"there were no lookups during the drill"}
-	case s.hasObjective() && (!deadlineInHold || r.Tally.Lookups+r.Tally.TimedRequests == 0):
-		return Unproven, []string{"the drill ended before the objective could be measured"}
-	case s.hasObjective() && r.Tally.Lookups == 0:
-		return Passed, []string{fmt.Sprintf("xDS requests had left %s within %s after the ramp",
-			s.Drill.Scope, time.Duration(s.Drill.Objective))}
-	case s.hasObjective():
-		return Passed, []string{fmt.Sprintf("no lookup failed, and no answer pointed to %s later than %s after the ramp",
-			s.Drill.Scope, time.Duration(s.Drill.Objective))}
-	}
-	return Passed, []string{"no lookup failed"}
-}
-
-// hasObjective reports whether the drill limits the time after its ramp in which answers may still point to the scope.
-func (s *Story) hasObjective() bool {
-	return s.Drill.Kind == catalog.DrillEvacuate && s.Drill.Objective > 0
-}
-
-// verdict returns the result of the whole drill. It fails if any region fails, and passes only if all
-// regions pass and the drill was not aborted.
-func (s *Story) verdict(r *Report) (Verdict, []string) {
-	regionsByVerdict := map[Verdict][]RegionReport{}
-	for _, region := range r.Regions {
-		regionsByVerdict[region.Verdict] = append(regionsByVerdict[region.Verdict], region)
-	}
-	switch {
-	case r.Begun.IsZero() && r.Outcome == catalog.OutcomeAborted:
-		return Failed, []string{"it was aborted before any traffic moved: " + r.Detail}
-	case r.Begun.IsZero() && r.Outcome != "":
-		return Unproven, []string{fmt.Sprintf("it did not run: %s", cmp.Or(r.Detail, string(r.Outcome)))}
-	case len(regionsByVerdict[Failed]) > 0:
-		var why []string
-		for _, region := range regionsByVerdict[Failed] {
-			for _, w := range region.Why {
-				why = append(why, region.Region+": "+w)
-			}
-		}
-		return Failed, why
-	case r.Outcome == catalog.OutcomeAborted || r.Outcome == catalog.OutcomeFailed:
-		return Failed, []string{fmt.Sprintf("it was %s: %s", OutcomeText(r.Outcome), r.Detail)}
-	case len(regionsByVerdict[Open]) > 0:
-		return Open, []string{regionsByVerdict[Open][0].Why[0]}
-	case len(regionsByVerdict[Unproven]) > 0:
-		first := regionsByVerdict[Unproven][0]
-		return Unproven, []string{fmt.Sprintf("%s: %s", first.Region, first.Why[0])}
-	case len(r.Regions) == 0:
-		return Unproven, []string{"no region has reported its answers"}
-	}
-	if i := slices.IndexFunc(r.Regions, func(g RegionReport) bool { return g.Region == r.Region }); i >= 0 && r.Kind == catalog.DrillFault {
-		return Passed, r.Regions[i].Why // a fault affects only the region of the scope
-	}
-	withClients := slices.DeleteFunc(slices.Clone(r.Regions), func(g RegionReport) bool { return !g.hasClients() })
-	if len(withClients) == 0 {
-		return Passed, []string{"no answer pointed to the scope, because no client looked a service up"}
-	}
-	return Passed, []string{withClients[0].Why[0] + ", in " + brief.Count(len(withClients), "region")}
 }

@@ -2,11 +2,9 @@ package drill
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/failover/reportpage"
 )
 
@@ -32,24 +30,6 @@ func (t *Tally) tallyRequests(counts catalog.RequestCounts, from, to time.Time, 
 // tooManyLateRequests reports whether xDS clients missed the objective.
 func (t *Tally) tooManyLateRequests() bool {
 	return t.LateRequests*100 > t.TimedRequests*lateRequestPercent
-}
-
-// evaluateFault judges a region in which no lookup failed during a fault drill. The drill proves nothing unless clients call the
-// service. They do not report the requests that the fault aborts, so requests from before the drill count too.
-func (s *Story) evaluateFault(r *RegionReport) (Verdict, []string) {
-	if r.Region != s.Drill.Scope.Region {
-		return Passed, []string{"the fault did not apply to this region"}
-	}
-	if !slices.ContainsFunc(r.Samples.Buckets, func(b catalog.SampleBucket) bool { return b.Requests.Total > 0 }) {
-		return Unproven, []string{"no xDS client reported a request to " + s.Drill.Scope.Service.String()}
-	}
-	if len(s.Drill.Alarms) == 0 && calljudge.Enforced(&s.Drill.Drill) { // the comparison of calls has judged the effect
-		return Passed, []string{"the fault was injected, and no lookup failed"}
-	}
-	if len(s.Drill.Alarms) == 0 {
-		return Passed, []string{"the fault was injected, and no lookup failed; the drill had no alarm to judge its effect"}
-	}
-	return Passed, []string{"the fault was injected, no alarm fired, and no lookup failed"}
 }
 
 func (r *Report) describeRequests() string {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/failover/calljudge"
 )
 
 // Story is the recorded data of one drill, from which [MakeReport] makes its report.
@@ -15,12 +14,23 @@ type Story struct {
 	Drill catalog.DrillView
 	// Samples counts the regions' DNS answers and xDS requests over time, with at most one entry per region.
 	Samples []catalog.DrillSamples
-	// Calls has each region's comparison of its clients' calls before and during the drill.
-	Calls map[string]*calljudge.Result
+	// Evidence has what each region has found out about the calls.
+	Evidence map[string]*Evidence
 	// Regions are those that had a vote, in order.
 	Regions []string
 	// Now is the time of the report.
 	Now time.Time
+}
+
+// StoryOf returns all that some regions have recorded of a drill.
+func StoryOf(c *catalog.Catalog, d catalog.DrillView, regions []string, now time.Time) Story {
+	s := Story{Drill: d, Samples: c.Samples(d.ID), Evidence: map[string]*Evidence{}, Regions: regions, Now: now}
+	for _, region := range s.regions() {
+		if e := StoredEvidence(c, d.ID, region); e != nil {
+			s.Evidence[region] = e
+		}
+	}
+	return s
 }
 
 // times holds the phase boundaries of a drill, by the coordinating region's clock. A boundary that was
@@ -32,6 +42,9 @@ type times struct {
 	restored time.Time // when traffic began to return
 	ended    time.Time
 }
+
+// hasDeadlineInHold is false if no answer could have been late.
+func (t times) hasDeadlineInHold() bool { return !t.deadline.IsZero() && t.deadline.Before(t.restored) }
 
 func (s *Story) phaseTimes() times {
 	d := &s.Drill

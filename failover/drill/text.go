@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 )
 
 // Text writes the report for a terminal. It removes control characters from text that operators
@@ -91,6 +92,8 @@ func stripControls(s string) string {
 		return r
 	}, s)
 }
+
+func printable(texts []string) []string { return lists.Map(texts, stripControls) }
 
 func reasonOf(g *RegionReport) []string {
 	if g.Reason == "" {

@@ -13,7 +13,7 @@ const (
 	PlanUnsafe = "unsafe"
 	// PlanRisky means that a service without a capacity would move to far fewer endpoints.
 	PlanRisky = "risky"
-	// PlanUnknown means that an overload cannot be ruled out, or that a standby's test request was not sent.
+	// PlanUnknown means that no harm is known, but that something limits the result; see [Plan.Doubt].
 	PlanUnknown = "unknown"
 	PlanSafe    = "safe"
 )
@@ -24,29 +24,37 @@ func (p *Plan) verdict() string {
 		return PlanUnsafe
 	case p.has(FewEndpoints):
 		return PlanRisky
-	case len(p.Unknown) > 0 || p.has(StandbyUntested):
+	case p.Doubt() != "":
 		return PlanUnknown
 	}
 	return PlanSafe
 }
 
-// Doubt says why a plan that nothing blocks is not safe.
+// Doubt says why a plan that nothing blocks is not safe, or returns "".
 func (p *Plan) Doubt() string {
 	switch {
 	case p.has(FewEndpoints):
 		return "the remaining endpoints may be too few"
-	case len(p.Unknown) == 0 && p.has(StandbyUntested):
+	case p.has(NowhereElse) || p.has(keptName) || p.has(outsideStays) || p.has(shortHold):
+		return "some traffic would stay"
+	case p.has(dependency):
+		return "some calls would fail in a real loss"
+	case len(p.Untested) > 0 && p.Kind != catalog.DrillFault: // only the start of a fault drill names what judges it
+		return "the drill could not pass"
+	case len(p.Unknown) > 0:
+		return "an overload cannot be ruled out"
+	case p.has(StandbyUntested):
 		return "a standby was not tested"
 	}
-	return "an overload cannot be ruled out"
+	return ""
 }
 
 func (p *Plan) has(code string) bool {
 	return slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Code == code })
 }
 
-// doubts returns why the load on the services that move cannot be predicted, and which of them no call would test.
-func (ev *evaluator) doubts() (unknown, untested []string) {
+// doubts returns why the load on the services that move cannot be predicted.
+func (ev *evaluator) doubts() []string {
 	moves := map[string]bool{}
 	for _, v := range ev.effects {
 		isMoved := func(c Client) bool {
@@ -59,15 +67,11 @@ func (ev *evaluator) doubts() (unknown, untested []string) {
 			}
 		}
 	}
-	var load, calls whatif.Doubts
+	var load whatif.Doubts
 	for _, s := range ev.world.Services {
-		if !moves[s.Name.String()] {
-			continue
-		}
-		load.Add(s.Name, whatif.LoadDoubts(s, ev.before)...)
-		if policy, _ := ev.before.Policy(s.Name); policy.TestRequest == nil && len(ev.world.Traffic[s.Name]) == 0 {
-			calls.Add(s.Name, "the drill would see no calls, because no client reports any; set testRequest in the ResolutionPolicy")
+		if moves[s.Name.String()] {
+			load.Add(s.Name, whatif.LoadDoubts(s, ev.before)...)
 		}
 	}
-	return load.Sentences(), calls.Sentences()
+	return load.Sentences()
 }

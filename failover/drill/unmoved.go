@@ -73,16 +73,3 @@ func (ev *evaluator) outsideTraffic() (moves []outside.Move, findings []Finding)
 	}
 	return moves, append(limitFindings(stays), limitFindings(short)...)
 }
-
-// unmoved returns why the drill proves nothing about some callers, one sentence each.
-func (r *Report) unmoved() (why []string) {
-	for _, region := range r.Regions {
-		if region.Calls == nil {
-			continue
-		}
-		for _, text := range region.Calls.Unmoved {
-			why = append(why, stripControls(text))
-		}
-	}
-	return why
-}

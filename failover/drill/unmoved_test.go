@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/failover/outside"
 )
 
@@ -54,18 +53,5 @@ func TestPlanSaysWhetherOutsideTrafficMoves(t *testing.T) {
 		if (len(p.OutsideMoves) > 0) != c.moves || strings.Join(codes, " ") != c.finding {
 			t.Errorf("%s: found the moves %v, and %v", c.name, p.OutsideMoves, p.Findings)
 		}
-	}
-}
-
-func TestADrillThatLeftTrafficUnmovedDoesNotPass(t *testing.T) {
-	const unmoved = "the calls to web.shop.svc.cluster.local in cluster west-1 were not moved"
-	r := MakeReport(drillWithCalls(calljudge.Result{Calls: 100, Unmoved: []string{unmoved}}))
-	if r.Verdict != Unproven || r.Why[0] != unmoved {
-		t.Errorf("found %s: %q", r.Verdict, r.Why)
-	}
-	r = MakeReport(drillWithCalls(calljudge.Result{Unmoved: []string{unmoved}, Worse: []calljudge.Finding{failingCheckout}}))
-	var page strings.Builder
-	if err := r.HTML(&page); err != nil || r.Verdict != Failed || !strings.Contains(page.String(), unmoved) {
-		t.Errorf("with worse calls, found %s, %v, or a page without %q", r.Verdict, err, unmoved)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/telemetry/callgraph"
@@ -28,6 +29,8 @@ type World struct {
 	Polls outside.Polls
 	// Standbys has the findings of the test requests that were sent for a plan.
 	Standbys []Finding
+	// Callers lets a plan say why the drill could not pass. It may be nil.
+	Callers *ledger.Look
 }
 
 // without returns the conditions without the effect of the drill with this ID.

@@ -11,8 +11,11 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/calljudge"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/telemetry/callgraph"
 )
 
@@ -27,9 +30,6 @@ const (
 // makes them worse, and stores the result for the report. It runs on the leader.
 func (r *Runner) JudgeCalls(ctx context.Context) error {
 	drills := r.Catalog.Drills()
-	if r.Calls == nil {
-		return nil
-	}
 	var tested []catalog.ServiceName
 	watches := map[string]*callWatch{}
 	var errs []error
@@ -64,12 +64,34 @@ func (r *Runner) awaitsJudgement(v *catalog.DrillView) bool {
 		}
 	}
 	stored := r.storedResult(v.ID)
-	return stored == nil || !stored.Complete
+	return stored == nil || !stored.Complete && stored.Final == nil
 }
 
-func (r *Runner) storedResult(drill string) *calljudge.Result {
-	region := r.Members.Self.Region
-	return calljudge.Stored(r.Catalog, drill, region)[region]
+func (r *Runner) storedResult(id string) *drill.Evidence {
+	return drill.StoredEvidence(r.Catalog, id, r.Members.Self.Region)
+}
+
+func (r *Runner) storeResult(ctx context.Context, id string, e drill.Evidence) error {
+	return r.Propose(ctx, &state.PutObject{ObjectKey: drill.EvidenceKey(id, r.Members.Self.Region), Spec: e.Encode()})
+}
+
+// StoreVerdicts stores the final verdict of each drill that this region has coordinated. It runs on the leader.
+func (r *Runner) StoreVerdicts(ctx context.Context) error {
+	var errs []error
+	for _, v := range r.Catalog.Drills() {
+		if v.Region != r.Members.Self.Region || v.Recorded != catalog.DrillEnded {
+			continue
+		}
+		e := r.storedResult(v.ID)
+		if e == nil || e.Final != nil || e.Ledger == nil {
+			continue
+		}
+		if report := drill.MakeReport(drill.StoryOf(r.Catalog, v, r.Members.Regions(), r.Catalog.Now())); report.Final {
+			e.Final = &drill.Judgement{Verdict: report.Verdict, Why: report.Why}
+			errs = append(errs, r.storeResult(ctx, v.ID, *e))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // beginning returns when a drill began, by this replica's clock if it still runs.
@@ -86,48 +108,58 @@ func (r *Runner) judgeCalls(ctx context.Context, w *callWatch, v *catalog.DrillV
 	w.world.Conditions = r.Catalog.Conditions()
 	w.yieldTo(drills)
 	w.advance(v, r.overSince(v.Ballot(region)), time.Now())
-	if w.complete && w.proof != nil {
+	if w.complete && v.Kind == catalog.DrillIsolate {
 		w.proof.noteLookups(slices.Collect(maps.Keys(r.LookedUp(ctx, w.begun.Add(-baselineLength)))))
 	}
+	r.watchCallers(ctx, w)
 
 	result := w.result(r.callerNamer())
-	markRepeated(result.Worse, v, r.earlierResults(v, drills))
+	earlier := r.earlierResults(v, drills)
+	markRepeated(result.Worse, v, earlier)
 	stored := r.storedResult(v.ID)
 	if stored != nil {
 		result.Worse = withEarlierFindings(result.Worse, stored.Worse)
 	}
+	if stored != nil && stored.Ledger.HasFailed() && !result.Ledger.HasFailed() { // a previous leader has seen more
+		result.Ledger = stored.Ledger
+	}
 	// The abort comes first, because it ends the harm. Its reason has the finding even if the result is never stored.
-	if why := abortReason(v, result.Worse); why != "" {
+	if why := abortReason(v, &result, earlier); why != "" {
 		if a := (&world{region: region, now: r.Catalog.Now()}).abort(v, catalog.OutcomeAborted, why); a != nil {
 			a.drill = v.ID
 			(&leader{r: r}).act(ctx, *a)
 		}
 	}
-	r.watchUnmoved(ctx, w)
-	w.unmoved.addTo(&result, &v.Drill)
-	r.watchDeparture(ctx, w)
-	result.Departure = w.departure.result(v.Scope, r.callerNamer(), time.Now())
-	if stored != nil && stored.Departure.HasStayed() { // a previous leader may have seen more
-		result.Departure = stored.Departure
-	}
-	// What was not moved is stored at once, so that no report can pass before the last calls are judged.
-	isNews := stored == nil && len(result.Unmoved) > 0 || stored != nil && !slices.Equal(stored.Unmoved, result.Unmoved)
 	hasFirstFinding := len(result.Worse) > 0 && (stored == nil || len(stored.Worse) == 0)
-	hasFirstStayed := result.Departure.HasStayed() && (stored == nil || !stored.Departure.HasStayed())
-	if result.Complete || hasFirstFinding || hasFirstStayed || isNews {
-		return r.Propose(ctx, &state.PutObject{ObjectKey: calljudge.Key(v.ID, region), Spec: result.Encode()})
+	hasFirstFailure := result.Ledger.HasFailed() && (stored == nil || !stored.Ledger.HasFailed())
+	if result.Complete || hasFirstFinding || hasFirstFailure {
+		return r.storeResult(ctx, v.ID, result)
 	}
 	return nil
 }
 
-// abortReason returns the finding that aborts a drill, or "". An abort moves all traffic back at once. During the return
+// abortReason returns the evidence that aborts a drill, or "". An abort moves all traffic back at once. During the return
 // that could only add harm, because the calls may be failing in the scope, which has been idle.
-func abortReason(v *catalog.DrillView, findings []calljudge.Finding) string {
-	i := slices.IndexFunc(findings, calljudge.Finding.MayAbort)
-	if i < 0 || v.State != catalog.DrillRunning || v.Phase == catalog.PhaseReturn || !calljudge.Enforced(&v.Drill) {
+func abortReason(v *catalog.DrillView, e *drill.Evidence, earlier []*drill.Evidence) string {
+	if v.State != catalog.DrillRunning || v.Phase == catalog.PhaseReturn || !calljudge.Enforced(&v.Drill) {
 		return ""
 	}
-	return findings[i].String()
+	if f, found := lists.Find(e.Worse, calljudge.Finding.MayAbort); found {
+		return f.String()
+	}
+	// A client could stop each drill by withholding its reports, so it has [strikes] as with worse calls. A machine is believed.
+	mayAbort := func(entry ledger.Entry) bool {
+		isSame := func(old ledger.Entry) bool { return old.Fate == ledger.Vanished && old.Who() == entry.Who() }
+		arrivedThen := func(old *drill.Evidence) bool {
+			return old.Ledger == nil || !slices.ContainsFunc(old.Ledger.Entries, isSame)
+		}
+		isRepeated := len(earlier) >= strikes && !slices.ContainsFunc(earlier, arrivedThen)
+		return entry.Fate == ledger.Vanished && (entry.Source != ledger.Client || !isRepeated)
+	}
+	if entry, found := lists.Find(e.Ledger.Entries, mayAbort); found {
+		return entry.Describe(drill.Place(v.Scope))
+	}
+	return ""
 }
 
 // withEarlierFindings adds those of a previous leader.
@@ -141,7 +173,7 @@ func withEarlierFindings(findings, earlier []calljudge.Finding) []calljudge.Find
 }
 
 // earlierResults returns this region's results of the latest [strikes] drills of the same scope before a drill.
-func (r *Runner) earlierResults(v *catalog.DrillView, drills []catalog.DrillView) (results []*calljudge.Result) {
+func (r *Runner) earlierResults(v *catalog.DrillView, drills []catalog.DrillView) (results []*drill.Evidence) {
 	for _, d := range slices.Backward(drills) {
 		if len(results) < strikes && d.Created.Before(v.Created) && d.Kind == v.Kind && d.Scope == v.Scope {
 			if result := r.storedResult(d.ID); result != nil {
@@ -154,7 +186,7 @@ func (r *Runner) earlierResults(v *catalog.DrillView, drills []catalog.DrillView
 
 // markRepeated marks the findings of a workload that has been the only witness in all earlier results too. The only
 // caller of a service is exempt in a drill of that service, because no one else can speak for it.
-func markRepeated(findings []calljudge.Finding, v *catalog.DrillView, earlier []*calljudge.Result) {
+func markRepeated(findings []calljudge.Finding, v *catalog.DrillView, earlier []*drill.Evidence) {
 	for i := range findings {
 		f := &findings[i]
 		if f.Caller == "" || f.Support == calljudge.OnlyCaller && f.Service == v.Scope.Service.String() {

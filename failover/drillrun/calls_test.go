@@ -1,6 +1,7 @@
 package drillrun
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/calljudge"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/signals/loadreport"
@@ -34,19 +37,19 @@ func called(from, to, region string, errors uint64) loadreport.Row {
 
 // shopWorld has the calls gateway -> front -> checkout -> ledger. The ledger runs only in us-west.
 func shopWorld() whatif.World {
-	ledger := &catalog.Service{Name: shop("ledger"), Backends: []catalog.Backend{{
+	books := &catalog.Service{Name: shop("ledger"), Backends: []catalog.Backend{{
 		Region: "us-west", Set: &catalog.EndpointSet{Endpoints: []catalog.Endpoint{{Health: catalog.Healthy}}},
 	}}}
 	var calls []callgraph.Call
 	for from, to := range map[string]string{"gateway": "front", "front": "checkout", "checkout": "ledger"} {
 		calls = append(calls, callgraph.Call{Caller: workload(from), Region: "us-west", Service: shop(to), Kind: signals.Federated})
 	}
-	services := []*catalog.Service{ledger}
+	services := []*catalog.Service{books}
 	return whatif.World{Services: services, Conditions: &catalog.Conditions{Region: "us-west"}, Graph: callgraph.New("td", services, calls)}
 }
 
 // watchDrill reports calm calls for a minute, and then the given ones during a drill of checkout that holds for 30 s.
-func watchDrill(t *testing.T, change func(*catalog.DrillView), during ...loadreport.Row) (result calljudge.Result) {
+func watchDrill(t *testing.T, change func(*catalog.DrillView), during ...loadreport.Row) (result drill.Evidence) {
 	synctest.Test(t, func(*testing.T) {
 		store := loadreport.NewStore()
 		for range 60 {
@@ -107,68 +110,6 @@ func TestCallWatchCoversTheMovedServiceAndItsNeighbours(t *testing.T) {
 	}
 }
 
-func TestCallWatchListsTheCallsThatWouldFailInARealLoss(t *testing.T) {
-	got := watchDrill(t, func(*catalog.DrillView) {},
-		called("front", "checkout", "eu-central", 0), called("pinned", "checkout", "us-west", 0),
-		called("checkout", "ledger", "us-west", 0), called("checkout", "cache", "us-west", 0), called("batch", "ledger", "us-west", 0))
-	want := []calljudge.Stranded{
-		{Caller: "shop/pinned", Service: "shop/checkout", Kind: signals.Federated, Calls: 250, Why: "was still reached in us-west"},
-		{Caller: "shop/checkout", Service: "shop/ledger", Kind: signals.Federated, Calls: 250, Why: "has no usable endpoint outside us-west"},
-	}
-	if diff := cmp.Diff(want, got.Stranded); diff != "" || len(got.Worse) > 0 {
-		t.Errorf("-want +got:\n%s%v", diff, got.Worse)
-	}
-}
-
-func TestCallWatchNoticesThatTheMovedCallsHaveStopped(t *testing.T) {
-	unrelated := called("batch", "search", "us-west", 0)
-	if worse := watchDrill(t, func(*catalog.DrillView) {}, unrelated).Worse; len(worse) != 1 || !worse[0].Silent || !worse[0].MayAbort() {
-		t.Errorf("expected a silence that aborts the drill, found %v", worse)
-	}
-	wholeRegion := func(v *catalog.DrillView) { v.Scope.Service = catalog.ServiceName{} }
-	if worse := watchDrill(t, wholeRegion, unrelated).Worse; len(worse) > 0 {
-		t.Errorf("the callers in a drilled region may fall silent, but found %v", worse)
-	}
-}
-
-func TestSilenceIsJudgedByTheRateSinceTheCallsBegan(t *testing.T) {
-	const secondsBefore = 600
-	for _, c := range []struct {
-		name    string
-		callsIn func(second int) bool
-		aborts  bool
-	}{
-		{name: "a new caller", callsIn: func(second int) bool { return second >= secondsBefore-5 }, aborts: true},
-		{name: "a burst every minute", callsIn: func(second int) bool { return second%60 >= 55 }},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				store := loadreport.NewStore()
-				passSecond := func() {
-					store.Add(time.Now(), called("batch", "search", "us-west", 0))
-					time.Sleep(time.Second)
-				}
-				for second := range secondsBefore {
-					if c.callsIn(second) {
-						store.Add(time.Now(), called("front", "checkout", "us-west", 0))
-					}
-					passSecond()
-				}
-				v := standing(catalog.DrillRunning)
-				v.Scope.Service = shop("checkout")
-				w := newCallWatch(store, noTests{}, shopWorld(), &v, nil, time.Now())
-				for range 30 {
-					passSecond()
-					w.advance(&v, time.Time{}, time.Now())
-				}
-				if worse := w.result(workloadName).Worse; (len(worse) > 0) != c.aborts {
-					t.Errorf("expected an abort: %t; found %v", c.aborts, worse)
-				}
-			})
-		})
-	}
-}
-
 func TestCalmPeriodsLeaveOutAnEarlierDrill(t *testing.T) {
 	at := func(seconds int) time.Time { return drillNoon.Add(time.Duration(seconds) * time.Second) }
 	v := standing(catalog.DrillRunning)
@@ -186,19 +127,19 @@ func TestAbortReason(t *testing.T) {
 	lone := calljudge.Finding{Service: "shop/checkout", Caller: "shop/front", Support: calljudge.OnlyCaller}
 	disputed := calljudge.Finding{Service: "shop/checkout", Caller: "shop/front", Support: calljudge.Disputed}
 	several := calljudge.Finding{Service: "shop/checkout", Support: calljudge.Several}
-	witnessed := &calljudge.Result{Worse: []calljudge.Finding{lone}}
-	twice := []*calljudge.Result{witnessed, witnessed}
+	witnessed := &drill.Evidence{Worse: []calljudge.Finding{lone}}
+	twice := []*drill.Evidence{witnessed, witnessed}
 	for _, c := range []struct {
 		name    string
 		finding calljudge.Finding
-		earlier []*calljudge.Result
+		earlier []*drill.Evidence
 		change  func(*catalog.DrillView)
 		aborts  bool
 	}{
 		{name: "the only caller", finding: lone, aborts: true},
 		{name: "a forced drill", finding: lone, change: func(v *catalog.DrillView) { v.Forced = true }, aborts: true},
 		{name: "one caller against others", finding: disputed},
-		{name: "the same caller for the second time", finding: lone, earlier: []*calljudge.Result{witnessed, {}}, aborts: true},
+		{name: "the same caller for the second time", finding: lone, earlier: []*drill.Evidence{witnessed, {}}, aborts: true},
 		{name: "the same caller for the third time", finding: lone, earlier: twice},
 		{name: "several callers for the third time", finding: several, earlier: twice, aborts: true},
 		{
@@ -220,9 +161,32 @@ func TestAbortReason(t *testing.T) {
 			}
 			findings := []calljudge.Finding{c.finding}
 			markRepeated(findings, &v, c.earlier)
-			if why := abortReason(&v, findings); (why != "") != c.aborts {
+			if why := abortReason(&v, &drill.Evidence{Worse: findings, Ledger: &ledger.Result{}}, c.earlier); (why != "") != c.aborts {
 				t.Errorf("expected an abort: %t; found %q", c.aborts, why)
 			}
 		})
+	}
+}
+
+func TestVanishedCallerAbortsTheDrill(t *testing.T) {
+	with := func(source ledger.Source, fate ledger.Fate) *drill.Evidence {
+		return &drill.Evidence{Ledger: &ledger.Result{Entries: []ledger.Entry{{Source: source, Caller: "front", Fate: fate}}}}
+	}
+	client, machine := with(ledger.Client, ledger.Vanished), with(ledger.Machine, ledger.Vanished)
+	for _, c := range []struct {
+		name    string
+		now     *drill.Evidence
+		earlier []*drill.Evidence
+		aborts  bool
+	}{
+		{name: "a caller that stays", now: with(ledger.Machine, ledger.Stayed)},
+		{name: "a client", now: client, aborts: true},
+		{name: "a client for the second time", now: client, earlier: []*drill.Evidence{client, {}}, aborts: true},
+		{name: "a client for the third time", now: client, earlier: []*drill.Evidence{client, client}},
+		{name: "a machine's caller for the third time", now: machine, earlier: []*drill.Evidence{machine, machine}, aborts: true},
+	} {
+		if why := abortReason(new(standing(catalog.DrillRunning)), c.now, c.earlier); strings.Contains(why, "front") != c.aborts {
+			t.Errorf("%s: expected an abort: %t; found %q", c.name, c.aborts, why)
+		}
 	}
 }

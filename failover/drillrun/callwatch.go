@@ -7,10 +7,11 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/calljudge"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/signals/loadreport"
-	"github.com/federator/federator/telemetry/callgraph"
 )
 
 const (
@@ -20,14 +21,11 @@ const (
 	siblingDelay = time.Second
 	// maxReplay is how far back a new leader judges a drill. Older reports are no longer kept by the second.
 	maxReplay = time.Minute
-	// settleAfter is how long after the ramp a load report may still have a call from before its end.
-	settleAfter = 4 * time.Second
 	// roundTrips is how many round trips to a farther region a call may take, including one to connect.
 	roundTrips = 2
 )
 
-// callWatch feeds the reports of a region's clients during one drill to a judge, and notes the calls that still depend on
-// the scope.
+// callWatch feeds the reports of a region's clients during one drill to a judge.
 type callWatch struct {
 	load  *loadreport.Store
 	world whatif.World
@@ -46,25 +44,14 @@ type callWatch struct {
 	watchUntil time.Time
 	tests      testSender
 	proof      *proofWatch
-	stranded   map[strandedKey]uint64
-	silence    silence
 	hangs      hangWatch
-	unmoved    *unmovedWatch
-	departure  *departureWatch
-	// clientsAsked is when the departure last learned which clients report.
-	clientsAsked time.Time
+	callers    *callersWatch
 }
 
 // testSender sends the test requests of a region.
 type testSender interface {
 	CanReach(*catalog.Service, *catalog.Conditions) bool
 	Samples(since, until time.Time) []calljudge.Sample
-}
-
-// strandedKey is a [calljudge.Stranded] without its count.
-type strandedKey struct {
-	calljudge.Target
-	caller, why string
 }
 
 func newCallWatch(
@@ -81,7 +68,6 @@ func newCallWatch(
 		begun:      begun,
 		next:       load.RoundDown(begun),
 		partial:    begun.Before(load.Began()),
-		stranded:   map[strandedKey]uint64{},
 	}
 	for _, e := range world.Graph.Edges {
 		w.calling[e.From] = true
@@ -108,9 +94,6 @@ func newCallWatch(
 	w.proof.noteCalls(before, false)
 	w.judge = calljudge.New(v.Calls, before, w.allowance)
 	w.watchHangs(before)
-	if v.Kind == catalog.DrillEvacuate {
-		w.watchSilence(before)
-	}
 	return w
 }
 
@@ -194,7 +177,7 @@ func (w *callWatch) advance(v *catalog.DrillView, over, now time.Time) {
 			return
 		}
 		if until.After(w.next) {
-			w.judgeStep(loadreport.Query{Since: w.next, Until: until}, now)
+			w.judgeStep(loadreport.Query{Since: w.next, Until: until})
 			w.next = until
 		}
 		switch {
@@ -206,9 +189,8 @@ func (w *callWatch) advance(v *catalog.DrillView, over, now time.Time) {
 	}
 }
 
-func (w *callWatch) judgeStep(step loadreport.Query, now time.Time) {
-	golden := w.load.ReadGolden(step).Rows
-	reported := w.covered(w.load.Read(step).Rows, golden)
+func (w *callWatch) judgeStep(step loadreport.Query) {
+	reported := w.covered(w.load.Read(step).Rows, w.load.ReadGolden(step).Rows)
 	tests := slices.DeleteFunc(w.tests.Samples(step.Since, step.Until), func(s calljudge.Sample) bool {
 		return !slices.Contains(w.tested(), s.Service) // another drill sends them
 	})
@@ -216,9 +198,7 @@ func (w *callWatch) judgeStep(step loadreport.Query, now time.Time) {
 	w.judge.Observe(samples)
 	if !w.finished {
 		w.proof.noteCalls(samples, w.isHeld(step.Since, step.Until))
-		w.noteSilence(reported, step.Until, now)
 		w.noteHangs(reported, step)
-		w.noteStranded(step, golden)
 	}
 }
 
@@ -237,7 +217,7 @@ func (w *callWatch) finish() {
 	w.finished = true
 	w.watchUntil = w.ended.Add(w.drill.WatchTime())
 	calls, _ := w.judge.Seen()
-	hasFailed := len(w.judge.Findings())+len(w.hangs.findings) > 0 || w.silence.missing > 0 || w.drill.Outcome == catalog.OutcomeAborted
+	hasFailed := len(w.judge.Findings())+len(w.hangs.findings) > 0 || w.drill.Outcome == catalog.OutcomeAborted
 	w.complete = w.proof == nil || calls == 0 || hasFailed
 }
 
@@ -250,93 +230,27 @@ func (w *callWatch) yieldTo(drills []catalog.DrillView) {
 	}
 }
 
-// noteStranded counts the calls of a step that depended on the scope although all traffic should have left it.
-func (w *callWatch) noteStranded(step loadreport.Query, golden []signals.Row) {
-	if w.drill.Kind != catalog.DrillEvacuate {
-		return
-	}
-	shifted := w.begun.Add(time.Duration(w.drill.Shape.Ramp))
-	from := shifted.Add(max(settleAfter, time.Duration(w.drill.Objective)+reportDelay))
-	ends := []time.Time{step.Until, shifted.Add(time.Duration(w.drill.Shape.Hold))}
-	if !w.ended.IsZero() {
-		ends = append(ends, w.ended.Add(-judgeEvery)) // the traffic may have returned that much earlier
-	}
-	held := loadreport.Query{
-		Since: slices.MaxFunc([]time.Time{step.Since, from}, time.Time.Compare),
-		Until: w.load.RoundDown(slices.MinFunc(ends, time.Time.Compare)),
-	}
-	if !held.Since.Before(held.Until) {
-		return
-	}
-	// Only load reports know the zone of an endpoint, and only golden signals know the connections that stay open.
-	for _, r := range w.load.Read(held).Rows {
-		if r.Kind.CallsFederation() || r.Kind == loadreport.External {
-			w.noteCall(r.Caller, calljudge.Target{Service: r.Service, Kind: callgraph.KindOf(r.Kind)}, inScope(w.drill.Scope, r.Key), r.Requests)
-		}
-	}
-	if step.Since.Before(from.Add(calljudge.Step)) || !held.Until.Equal(step.Until) {
-		return
-	}
-	for _, r := range golden {
-		if r.Protocol == signals.TCP && r.Kind == signals.Federated {
-			reached := inScope(w.drill.Scope, loadreport.Key{Locality: r.Locality, Cluster: r.Cluster})
-			w.noteCall(r.Caller, calljudge.Target{Service: r.Service, Kind: r.Kind}, reached, 0)
-		}
-	}
-}
-
-func (w *callWatch) noteCall(caller string, to calljudge.Target, reachedScope bool, calls uint64) {
-	place := w.drill.Scope
-	place.Service = catalog.ServiceName{}
-	limited := w.drill.Scope.Service != catalog.ServiceName{}
-	if limited && !w.isDrilled(to) && !slices.Contains(w.world.Graph.NamesOf(caller), w.drill.Scope.Service) {
-		return
-	}
-	var why string
-	switch {
-	case to.Kind == signals.External:
-		why = w.gatewayProblem(caller, to.Service, place)
-	case !reachedScope:
-	case whatif.OnlyIn(w.world.Service(to.Service), w.world.Conditions, place):
-		why = "has no usable endpoint outside " + place.String()
-	case !limited || w.isDrilled(to): // any other service was not asked to move
-		why = "was still reached in " + place.String()
-	}
-	if why != "" {
-		w.stranded[strandedKey{to, caller, why}] += calls
-	}
-}
-
-// gatewayProblem says why the call of a workload to an external service depends on a place, or returns "".
-func (w *callWatch) gatewayProblem(caller string, external catalog.ServiceName, place catalog.Scope) string {
-	names := w.world.Graph.NamesOf(caller)
-	i := slices.IndexFunc(w.world.Graph.Edges, func(e callgraph.Edge) bool { return e.To == external && e.Gateway != "" })
-	if i < 0 || len(names) == 0 {
-		return ""
-	}
-	call := w.world.Graph.Edges[i]
-	call.From = names[0]
-	call.Region = w.world.Conditions.Region
-	return w.world.GatewayProblem(call, whatif.Outage{place})
-}
-
 // result returns what is known so far. nameOf replaces the SPIFFE IDs of callers.
-func (w *callWatch) result(nameOf func(spiffeID string) string) calljudge.Result {
-	r := calljudge.Result{Complete: w.complete, Partial: w.partial, Baseline: catalog.Duration(w.baseline)}
-	r.Worse = slices.Concat(w.silenceFindings(), w.hangs.list(), w.judge.Findings())
-	r.Calls, r.Services = w.judge.Seen()
-	r.TestRequests = w.judge.TestRequests()
-	r.Proof = w.proof.result(&w.drill)
-	for i := range r.Worse {
-		if f := &r.Worse[i]; f.Caller != "" && f.Caller != calljudge.TestCaller {
+func (w *callWatch) result(nameOf func(spiffeID string) string) drill.Evidence {
+	e := drill.Evidence{
+		Complete:     w.complete,
+		Partial:      w.partial,
+		Baseline:     catalog.Duration(w.baseline),
+		Worse:        slices.Concat(w.hangs.list(), w.judge.Findings()),
+		TestRequests: w.judge.TestRequests(),
+		Ledger:       &ledger.Result{},
+	}
+	e.Calls, e.Services = w.judge.Seen()
+	for i := range e.Worse {
+		if f := &e.Worse[i]; f.Caller != "" && f.Caller != calljudge.TestCaller {
 			f.Caller = nameOf(f.Caller)
 		}
 	}
-	for k, calls := range w.stranded {
-		r.Stranded = append(r.Stranded, calljudge.Stranded{Caller: nameOf(k.caller), Service: k.Service.String(), Kind: k.Kind, Calls: calls, Why: k.why})
+	if w.callers != nil {
+		w.callers.addTo(&e, w, nameOf)
 	}
-	slices.SortFunc(r.Stranded, func(a, b calljudge.Stranded) int {
-		return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Service, b.Service), cmp.Compare(a.Caller, b.Caller), cmp.Compare(a.Why, b.Why))
-	})
-	return r
+	if w.proof != nil {
+		w.proof.addTo(&e, w.drill.Kind)
+	}
+	return e
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
@@ -259,7 +258,7 @@ const keptDrills = 50
 const forgetAfter = time.Hour
 
 // regionalKinds are those of the objects that each region writes about a drill.
-var regionalKinds = []catalog.ObjectKind{catalog.KindBallot, catalog.KindDrillSamples, catalog.KindDrillRequests, calljudge.Kind}
+var regionalKinds = []catalog.ObjectKind{catalog.KindBallot, catalog.KindDrillSamples, catalog.KindDrillRequests, drill.EvidenceKind}
 
 // retired returns the objects that this region must delete: its oldest ended drills, and its votes on deleted
 // drills. In the authority region it adds the drills of removed regions.

@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/failover/alarms"
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/failover/drillrun/testrequests"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/feature"
@@ -22,8 +23,6 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/membership"
-	"github.com/federator/federator/peering/port"
-	"github.com/federator/federator/telemetry/arrivals"
 	"github.com/federator/federator/telemetry/callgraph"
 )
 
@@ -70,29 +69,30 @@ func (m *Metrics) note(cmd state.Command) {
 	}
 }
 
-// Runner performs this replica's part of the federation's drills.
-type Runner struct {
+// Proposer writes the commands of drills to the region's log.
+type Proposer struct {
 	Region  *consensus.Region
 	Members *membership.Members
-	Peers   *membership.Peers
 	Catalog *catalog.Catalog
-	Gate    *port.Gate
-	Log     *slog.Logger
-	Metrics *Metrics
-	Sampler *sampler
+}
+
+// Runner performs this replica's part of the federation's drills.
+type Runner struct {
+	Proposer
+	Peers     *membership.Peers
+	Log       *slog.Logger
+	Metrics   *Metrics
+	Isolation *Isolation
+	Sampler   *sampler
 	// AlarmCredentials is the path of the file with the credentials of alarms, or "".
 	AlarmCredentials string
-	// Calls has the call graph and the reports of the region's clients. Without it, no calls are judged.
-	Calls *callgraph.Service
+	// Calls has the call graph and the reports of the region's clients, and Callers the traffic that really reaches endpoints.
+	Calls   *callgraph.Service
+	Callers ledger.Reader
 	// Tests sends the test requests of policies, and LookedUp has the services that were looked up in the region since a time.
-	// Both are required with Calls.
 	Tests    *testrequests.Sender
 	LookedUp func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string
-	// Arrivals has the traffic that really reaches endpoints, and LookedUpAnywhere the services that were looked up in any region
-	// in the last hour. Both are required with Calls.
-	Arrivals         *arrivals.Service
-	LookedUpAnywhere func(context.Context) map[catalog.ServiceName][]string
-	// Polls returns those of the DNS providers in a region. It may be nil.
+	// Polls returns those of the DNS providers in a region.
 	Polls func(ctx context.Context, region string) outside.Polls
 
 	// watches belongs to [Runner.JudgeCalls].
@@ -102,12 +102,13 @@ type Runner struct {
 // Feature returns what a replica runs for drills. guard makes a task wait while the clock is in doubt.
 func (r *Runner) Feature(guard func(func(context.Context) error) func(context.Context) error) feature.Feature {
 	return feature.Feature{
-		Run:  []func(context.Context) error{r.Follow},
+		Run:  []func(context.Context) error{r.Isolation.Follow},
 		Lead: r.Lead,
 		Tasks: []feature.Task{
 			{Name: "start scheduled drills", Every: ScheduleEvery, Do: guard(r.KeepSchedules)},
 			{Name: "judge the calls during drills", Every: judgeEvery, Do: r.JudgeCalls},
-			{Name: "collect the samples of drills", Every: ScheduleEvery, Do: guard(r.CollectSamples)},
+			{Name: "collect the samples of drills", Every: judgeEvery, Do: guard(r.CollectSamples)},
+			{Name: "store the verdicts of drills", Every: ScheduleEvery, Do: guard(r.StoreVerdicts)},
 			{Name: "delete old drills", Every: feature.RetireEvery, Do: guard(r.RetireDrills)},
 		},
 	}
@@ -127,11 +128,9 @@ func (r *Runner) Lead(ctx context.Context) {
 	c := &leader{r: r, seen: map[string]time.Time{}, alarms: alarms.NewPoller(r.Log, "drill", r.AlarmCredentials)}
 	defer c.alarms.Close()
 	defer c.standbys.running.Wait()
-	if r.Tests != nil {
-		var sending sync.WaitGroup
-		defer sending.Wait()
-		sending.Go(func() { r.Tests.Run(ctx) })
-	}
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	sending.Go(func() { r.Tests.Run(ctx) })
 	watch := r.Catalog.Watch()
 	defer watch.Close()
 	feature.Loop(ctx, feature.ErrorLog{}, func(ctx context.Context) (feature.Next, error) {
@@ -213,7 +212,7 @@ func detailOf(cmd state.Command) []any {
 
 // Propose proposes a command and waits until the catalog shows what it did,
 // so that the next decision knows of it.
-func (r *Runner) Propose(ctx context.Context, cmd state.Command) error {
+func (r *Proposer) Propose(ctx context.Context, cmd state.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, drillTimeout)
 	defer cancel()
 	result, err := r.Region.Propose(ctx, r.Region.Meta(), cmd)
@@ -280,7 +279,7 @@ func (w *world) alarming() map[string][]catalog.Alarm {
 }
 
 // Judge returns the current findings against a drill.
-func (r *Runner) Judge(d catalog.Drill) []drill.Finding {
+func (r *Proposer) Judge(d catalog.Drill) []drill.Finding {
 	return drill.Check(drill.World{
 		Services: r.Catalog.Services(), Conditions: r.Catalog.Conditions(),
 		Gates: r.Catalog.Gates(), Drills: r.Catalog.Drills(), Now: r.Catalog.Now(),

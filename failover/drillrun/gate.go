@@ -3,15 +3,26 @@ package drillrun
 import (
 	"context"
 	"fmt"
+	"log/slog"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/peering/port"
 	"github.com/federator/federator/source/probe"
 )
 
+// Isolation carries out the drills that isolate this replica's region.
+type Isolation struct {
+	Region  string
+	Catalog *catalog.Catalog
+	Gate    *port.Gate
+	Log     *slog.Logger
+	Metrics *Metrics
+}
+
 // Follow cuts this replica off from other regions during an isolate drill, and updates the metrics of running
 // drills.
-func (r *Runner) Follow(ctx context.Context) error {
+func (r *Isolation) Follow(ctx context.Context) error {
 	watch := r.Catalog.Watch()
 	defer watch.Close()
 	now := r.Catalog.Conditions().CutOff // openCatalog has seen to it
@@ -37,7 +48,7 @@ func (r *Runner) Follow(ctx context.Context) error {
 
 // CutOff returns the drill that isolates this region now. If that has changed, it shuts or
 // opens the gate to other regions.
-func (r *Runner) CutOff(was string) string {
+func (r *Isolation) CutOff(was string) string {
 	drill := r.Catalog.Conditions().CutOff
 	switch {
 	case drill == was:
@@ -54,13 +65,13 @@ func (r *Runner) CutOff(was string) string {
 }
 
 // isForeign reports whether the identity is that of a replica of another region.
-func (r *Runner) isForeign(id identity.ID) bool {
-	return id.Kind == identity.Replica && id.Region != r.Members.Self.Region
+func (r *Isolation) isForeign(id identity.ID) bool {
+	return id.Kind == identity.Replica && id.Region != r.Region
 }
 
 // UnlessCutOff fails probes of other regions' endpoints while a drill isolates this region, as a real
 // partition would.
-func (r *Runner) UnlessCutOff(once func(context.Context, probe.Target) error) func(context.Context, probe.Target) error {
+func (r *Isolation) UnlessCutOff(once func(context.Context, probe.Target) error) func(context.Context, probe.Target) error {
 	return func(ctx context.Context, t probe.Target) error {
 		if drill := r.Catalog.Conditions().CutOff; drill != "" {
 			return fmt.Errorf("drill %s cuts this region off", drill)

@@ -12,8 +12,8 @@ import (
 	"github.com/federator/federator/signals/loadreport"
 )
 
-// blockedCalls is how many calls of a caller that waits must have been due in [silentFor].
-const blockedCalls = 10
+// blockedCalls is how many calls of a caller that waits must have been due in silentFor.
+const blockedCalls, silentFor = 10, 3 * calljudge.Step
 
 // hangWatch notices a standby that accepts requests, and never answers. A caller without a timeout reports no error for those. All
 // that shows is the number of its requests that wait.

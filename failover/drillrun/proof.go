@@ -7,15 +7,13 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/calljudge"
+	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/whatif"
-	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/signals/loadreport"
 )
-
-// maxQuiet limits [calljudge.Proof.Quiet].
-const maxQuiet = 100
 
 // proofWatch collects the evidence that the calls of a region's clients succeed while their traffic is away.
 type proofWatch struct {
@@ -103,37 +101,21 @@ func (p *proofWatch) noteLookups(services []catalog.ServiceName) {
 	}
 }
 
-// result returns nil if p is.
-func (p *proofWatch) result(d *catalog.Drill) *calljudge.Proof {
-	if p == nil {
-		return nil
+// addTo adds the successful calls to a region's evidence. An isolation has no ledger of callers, because the isolated region cannot
+// see the other servers. Each service that it has moved must have answered.
+func (p *proofWatch) addTo(e *drill.Evidence, kind catalog.DrillKind) {
+	for _, n := range p.succeeded {
+		e.Succeeded += n
 	}
-	proof := &calljudge.Proof{}
-	for _, name := range slices.SortedFunc(maps.Keys(p.succeeded), catalog.ServiceName.Compare) {
-		proof.Succeeded += p.succeeded[name]
-		proof.Answered = append(proof.Answered, name.String())
-	}
-	var unseen, unanswered []string
 	for _, name := range slices.SortedFunc(maps.Keys(p.moved), catalog.ServiceName.Compare) {
-		callersMayMove := d.Scope.Service == catalog.ServiceName{} && !slices.Contains(p.tested, name) && len(proof.Quiet) < maxQuiet
 		switch {
-		case p.succeeded[name] > 0:
-		case p.plain[name] && !p.called[name]:
-			unseen = append(unseen, name.String())
-		case p.called[name] && callersMayMove:
-			proof.Quiet = append(proof.Quiet, name.String())
+		case kind != catalog.DrillIsolate || p.succeeded[name] > 0:
 		case p.called[name]:
-			unanswered = append(unanswered, name.String())
+			e.Ledger.Add(name, ledger.Limit{Code: ledger.Unanswered})
+		case p.plain[name]:
+			e.Ledger.Add(name, ledger.Limit{Code: ledger.NoTestRequest})
 		}
 	}
-	if len(unseen) > 0 {
-		proof.Missing = append(proof.Missing,
-			"the clients of "+brief.List(unseen, 5)+" report no calls; to prove that those work, set testRequest in the ResolutionPolicy")
-	}
-	if len(unanswered) > 0 {
-		proof.Missing = append(proof.Missing, "no call to "+brief.List(unanswered, 5)+" succeeded while the traffic was away")
-	}
-	return proof
 }
 
 // isHeld reports whether the traffic was away when the calls of a step ended. Envoys report up to a step late, so the step that

@@ -82,14 +82,7 @@ func (r *Runner) storeSamples(ctx context.Context, all catalog.DrillSamples) err
 }
 
 // MeasuredTraffic returns the request rates that the xDS clients of all regions report.
-func (r *Runner) MeasuredTraffic() drill.Traffic {
-	if r.Sampler == nil {
-		return nil
-	}
-	return measuredTraffic(r.Sampler.load)
-}
-
-func measuredTraffic(load *loadreport.Store) drill.Traffic {
+func MeasuredTraffic(load *loadreport.Store) drill.Traffic {
 	rates := drill.Traffic{}
 	for _, summary := range append(load.Summaries(), load.Summarize("")) {
 		for _, row := range summary.Rows {

@@ -25,7 +25,7 @@ func reported(service catalog.ServiceName, to string, requests, errors uint64) l
 func TestSamplerCountsEachReportedRequestOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := loadreport.NewStore()
-		replicas := []*sampler{NewSampler(nil, nil, store), NewSampler(nil, nil, store)}
+		replicas := []*sampler{NewSampler(Tallies{}, nil, nil, store), NewSampler(Tallies{}, nil, nil, store)}
 		d := standing(catalog.DrillRunning)
 		d.Scope = catalog.Scope{Region: "us-west", Service: checkoutService}
 		pass := func(seconds int, to string, drills ...catalog.DrillView) {
@@ -63,7 +63,7 @@ func TestARequestIsNotCountedBeforeItWasReported(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			store := loadreport.NewStore()
 			time.Sleep(time.Minute + offset)
-			s := NewSampler(nil, nil, store)
+			s := NewSampler(Tallies{}, nil, nil, store)
 			d := standing(catalog.DrillRunning)
 			d.Scope = catalog.Scope{Region: "us-west", Service: checkoutService}
 			var reportedAt time.Time
@@ -94,7 +94,7 @@ func TestMeasuredTrafficIncludesOtherRegions(t *testing.T) {
 		store.SetSummary(&loadreport.Summary{Region: "eu-central", Time: time.Now(), Window: 10 * time.Second, Rows: []loadreport.SummaryRow{{
 			Key: loadreport.Key{Service: checkoutService, ClientRegion: "eu-central"}, Weighted: loadreport.Weighted{Total: loadreport.Counts{Requests: 700}},
 		}}})
-		if diff := cmp.Diff(drill.Traffic{checkoutService: {"us-west": 5, "eu-central": 70}}, measuredTraffic(store)); diff != "" {
+		if diff := cmp.Diff(drill.Traffic{checkoutService: {"us-west": 5, "eu-central": 70}}, MeasuredTraffic(store)); diff != "" {
 			t.Errorf("-want +got:\n%s", diff)
 		}
 	})

@@ -22,8 +22,8 @@ const (
 	// baseline for drills.
 	sampleStep   = time.Second
 	sampleBefore = 120
-	// Sampling continues after a drill for half its duration, within these bounds, so that the report of a
-	// short drill is ready soon.
+	// Sampling continues after a drill for half its duration, within these bounds, and no longer than its calls are
+	// watched, so that the report of a short drill is ready soon.
 	minSampleTail, maxSampleTail = 5 * time.Second, 30 * time.Second
 	// samplesFor is how long a replica keeps the samples of an ended drill for the leader to collect.
 	samplesFor = 10 * time.Minute
@@ -32,13 +32,14 @@ const (
 )
 
 // sampleTail is how long samples go on after a drill.
-func sampleTail(s catalog.Shape) time.Duration {
-	return min(max(s.Length()/2, minSampleTail), maxSampleTail)
+func sampleTail(d *catalog.Drill) time.Duration {
+	return min(max(d.Shape.Length()/2, minSampleTail), maxSampleTail, d.WatchTime())
 }
 
 // Tally counts DNS answers; dns.Server implements it.
 type Tally interface {
 	Tally() dns.Tally
+	TallyOf(catalog.ServiceName) dns.Tally
 	Named(catalog.Scope) uint64
 }
 
@@ -48,8 +49,8 @@ type sampler struct {
 	dns     Tally
 	catalog *catalog.Catalog
 	load    *loadreport.Store
-	// KeptNames looks up the kept names of a Kubernetes cluster once. It may be nil.
-	KeptNames func(catalog.Scope) catalog.SampleBucket
+	// keptNames looks up the kept names of a Kubernetes cluster once. It may be nil.
+	keptNames func(catalog.Scope) catalog.SampleBucket
 
 	mu     sync.Mutex
 	last   dns.Tally
@@ -61,7 +62,8 @@ type sampler struct {
 // recording is the samples of one drill.
 type recording struct {
 	scope   catalog.Scope
-	named   uint64 // answers that name the scope, so far
+	named   uint64    // answers that name the scope, so far
+	tally   dns.Tally // those for the scope's service, so far
 	samples catalog.DrillSamples
 	// filled counts the seconds in the last bucket, when buckets are longer.
 	filled int
@@ -75,13 +77,22 @@ type recording struct {
 // drill.
 func (r *recording) byRegion() bool { return r.scope == catalog.Scope{Region: r.scope.Region} }
 
+// byService reports whether the scope is one service. The answers for the others then say nothing about the drill.
+func (r *recording) byService() bool { return r.scope.Service != catalog.ServiceName{} }
+
 // Tallies adds up the answers of a replica's DNS servers.
 type Tallies []Tally
 
-func (all Tallies) Tally() dns.Tally {
+func (all Tallies) Tally() dns.Tally { return all.sum(Tally.Tally) }
+
+func (all Tallies) TallyOf(service catalog.ServiceName) dns.Tally {
+	return all.sum(func(server Tally) dns.Tally { return server.TallyOf(service) })
+}
+
+func (all Tallies) sum(of func(Tally) dns.Tally) dns.Tally {
 	sum := dns.Tally{Named: map[string]uint64{}}
 	for _, server := range all {
-		t := server.Tally()
+		t := of(server)
 		sum.Lookups += t.Lookups
 		sum.Failed += t.Failed
 		sum.Explicit += t.Explicit
@@ -102,12 +113,9 @@ func (all Tallies) Named(scope catalog.Scope) (sum uint64) {
 	return sum
 }
 
-// NewSampler returns a sampler of DNS answers and of load reports. d is nil without DNS.
-func NewSampler(d Tally, c *catalog.Catalog, load *loadreport.Store) *sampler {
-	if d == nil {
-		d = Tallies{}
-	}
-	return &sampler{dns: d, catalog: c, load: load, drills: map[string]*recording{}}
+// NewSampler returns a sampler of DNS answers and of load reports. keptNames is nil outside Kubernetes.
+func NewSampler(d Tally, keptNames func(catalog.Scope) catalog.SampleBucket, c *catalog.Catalog, load *loadreport.Store) *sampler {
+	return &sampler{dns: d, keptNames: keptNames, catalog: c, load: load, drills: map[string]*recording{}}
 }
 
 // Run takes a sample at each whole second until ctx ends. The buckets of all replicas then cover the same times, so that
@@ -161,14 +169,20 @@ func (s *sampler) sample(now time.Time, drills []catalog.DrillView) {
 			continue
 		}
 		one := b
+		if r.byService() {
+			total := s.dns.TallyOf(r.scope.Service)
+			since := total.Since(r.tally)
+			r.tally = total
+			one = catalog.SampleBucket{Lookups: since.Lookups, Failed: since.Failed, Named: since.Named, P50: b.P50, P99: b.P99}
+		}
 		named := s.dns.Named(r.scope)
 		one.Scope = named - r.named
 		r.named = named
 		if r.byRegion() {
 			one.Scope = b.Named[r.scope.Region]
 		}
-		if s.KeptNames != nil {
-			one = mergeBuckets(one, s.KeptNames(r.scope))
+		if s.keptNames != nil {
+			one = mergeBuckets(one, s.keptNames(r.scope))
 		}
 		r.add(one)
 		r.countRequests(s.load, now)
@@ -184,8 +198,14 @@ func (s *sampler) follow(now time.Time, drills []catalog.DrillView) {
 		switch {
 		case r == nil && v.State != catalog.DrillEnded && len(s.drills) < maxRecordings:
 			r = &recording{scope: v.Scope, named: s.dns.Named(v.Scope), countedUntil: now.Add(-requestsBefore)}
-			r.samples = catalog.DrillSamples{Drill: v.ID, Step: catalog.Duration(sampleStep), Start: now.Add(-time.Duration(len(s.before)) * sampleStep).UTC().Round(0)}
-			for _, b := range s.before {
+			before := s.before
+			if r.byService() { // only its requests are known from before the drill
+				r.tally = s.dns.TallyOf(v.Scope.Service)
+				before = make([]catalog.SampleBucket, min(len(before), int(requestsBefore/sampleStep)))
+			}
+			start := now.Add(-time.Duration(len(before)) * sampleStep).UTC().Round(0)
+			r.samples = catalog.DrillSamples{Drill: v.ID, Step: catalog.Duration(sampleStep), Start: start}
+			for _, b := range before {
 				if r.byRegion() {
 					b.Scope = b.Named[v.Scope.Region]
 				}
@@ -193,7 +213,7 @@ func (s *sampler) follow(now time.Time, drills []catalog.DrillView) {
 			}
 			s.drills[v.ID] = r
 		case r != nil && v.State == catalog.DrillEnded && r.ended.IsZero():
-			r.ended, r.tail = now, sampleTail(v.Shape)
+			r.ended, r.tail = now, sampleTail(&v.Drill)
 		}
 	}
 	for id, r := range s.drills {
@@ -336,9 +356,6 @@ func addSamples(a, b catalog.DrillSamples) catalog.DrillSamples {
 
 // OwnSamples returns this replica's samples around the drill.
 func (r *Runner) OwnSamples(drill string) (*pb.SamplesResponse, error) {
-	if r.Sampler == nil {
-		return &pb.SamplesResponse{}, nil
-	}
 	own, ok := r.Sampler.samplesOf(drill)
 	if !ok {
 		return &pb.SamplesResponse{}, nil
@@ -355,11 +372,11 @@ func (r *Runner) CollectSamples(ctx context.Context) error {
 		b := v.Ballot(region)
 		over := r.overSince(b)
 		age := time.Since(over)
-		if b == nil || over.IsZero() || v.Begun.IsZero() || age < sampleTail(v.Shape)+2*sampleStep || age > samplesFor || r.hasSamples(v.ID) {
+		if b == nil || over.IsZero() || v.Begun.IsZero() || age < sampleTail(&v.Drill)+2*sampleStep || age > samplesFor || r.hasSamples(v.ID) {
 			continue
 		}
 		// A report with the region's samples counts as complete, so its calls come first.
-		if r.Calls != nil && r.awaitsJudgement(&v) && age < v.WatchTime()+2*maxSampleTail {
+		if e := r.storedResult(v.ID); e == nil || !e.Complete {
 			continue
 		}
 		sum, ok := sumSamples(r.AskSamples(ctx, v.ID))

@@ -30,6 +30,11 @@ func (f *fakeTally) Tally() dns.Tally {
 	return t
 }
 
+// TallyOf returns a tenth of the lookups for any service, none of which has led to us-west.
+func (f *fakeTally) TallyOf(catalog.ServiceName) dns.Tally {
+	return dns.Tally{Lookups: f.total.Lookups / 10}
+}
+
 func (f *fakeTally) Named(catalog.Scope) uint64 { return f.scope }
 
 func (f *fakeTally) second(lookups, named uint64) {
@@ -41,7 +46,7 @@ func (f *fakeTally) second(lookups, named uint64) {
 
 func TestTheSamplerKeepsWhatWasAnsweredAroundADrill(t *testing.T) {
 	f := &fakeTally{total: dns.Tally{Named: map[string]uint64{}}}
-	s := NewSampler(f, nil, loadreport.NewStore())
+	s := NewSampler(f, nil, nil, loadreport.NewStore())
 	now := drillNoon
 	pass := func(n int, lookups, named uint64, drills ...catalog.DrillView) {
 		for range n {
@@ -82,15 +87,39 @@ func TestTheSamplerKeepsWhatWasAnsweredAroundADrill(t *testing.T) {
 
 func TestSamplesGoOnForHalfADrillsLength(t *testing.T) {
 	for length, want := range map[time.Duration]time.Duration{0: 5 * time.Second, 12 * time.Second: 6 * time.Second, time.Hour: 30 * time.Second} {
-		if found := sampleTail(catalog.Shape{Hold: catalog.Duration(length)}); found != want {
+		if found := sampleTail(&catalog.Drill{Shape: catalog.Shape{Hold: catalog.Duration(length)}}); found != want {
 			t.Errorf("a drill of %v: expected %v, found %v", length, want, found)
 		}
+	}
+	watchedBriefly := catalog.Drill{Shape: catalog.Shape{Hold: catalog.Duration(time.Hour)}, WatchAfter: catalog.Duration(3 * time.Second)}
+	if found := sampleTail(&watchedBriefly); found != 3*time.Second {
+		t.Errorf("with calls that are watched for 3s, found %v", found)
+	}
+}
+
+func TestSamplesOfOneServiceLeaveOutTheOthers(t *testing.T) {
+	answers := &fakeTally{total: dns.Tally{Named: map[string]uint64{}}}
+	s := NewSampler(answers, nil, nil, loadreport.NewStore())
+	v := standing(catalog.DrillRunning)
+	v.Scope.Service = shop("web")
+	for second := range 6 {
+		answers.second(100, 100)
+		s.sample(drillNoon.Add(time.Duration(second)*time.Second), []catalog.DrillView{v}[:min(1, second/3)])
+	}
+	got, _ := s.samplesOf(v.ID)
+	var lookups, named uint64
+	for _, b := range got.Buckets {
+		lookups += b.Lookups
+		named += b.Named["us-west"]
+	}
+	if lookups != 20 || named != 0 {
+		t.Errorf("expected the service's 20 lookups, none of them for us-west; found %d and %d", lookups, named)
 	}
 }
 
 func TestLongDrillsAreSampledMoreCoarsely(t *testing.T) {
 	f := &fakeTally{total: dns.Tally{Named: map[string]uint64{}}}
-	s := NewSampler(f, nil, loadreport.NewStore())
+	s := NewSampler(f, nil, nil, loadreport.NewStore())
 	v := standing(catalog.DrillRunning)
 	const seconds = 4000
 	for i := range seconds + 1 {
@@ -175,7 +204,7 @@ func TestSamplesOfSiblingsAddUp(t *testing.T) {
 
 func TestLookupsAfterAPauseKeepTheirTime(t *testing.T) {
 	f := &fakeTally{total: dns.Tally{Named: map[string]uint64{}}}
-	s := NewSampler(f, nil, loadreport.NewStore())
+	s := NewSampler(f, nil, nil, loadreport.NewStore())
 	due := drillNoon
 	for _, second := range []time.Duration{0, 1, 6, 7} {
 		f.second(10, 0)
@@ -194,7 +223,7 @@ func TestLookupsAfterAPauseKeepTheirTime(t *testing.T) {
 func TestReplicasSampleAtWholeSecondsWheneverTheyStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(400 * time.Millisecond)
-		s := NewSampler(nil, catalog.New("us-west", "us-west"), loadreport.NewStore())
+		s := NewSampler(Tallies{}, nil, catalog.New("us-west", "us-west"), loadreport.NewStore())
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		if err := s.Run(ctx); err != nil {
@@ -207,8 +236,8 @@ func TestReplicasSampleAtWholeSecondsWheneverTheyStart(t *testing.T) {
 }
 
 func TestSamplerCountsKeptNamesDuringADrill(t *testing.T) {
-	s := NewSampler(nil, nil, loadreport.NewStore())
-	s.KeptNames = func(scope catalog.Scope) catalog.SampleBucket {
+	s := NewSampler(Tallies{}, nil, nil, loadreport.NewStore())
+	s.keptNames = func(scope catalog.Scope) catalog.SampleBucket {
 		return catalog.SampleBucket{Lookups: 2, Scope: 1, Named: map[string]uint64{scope.Region: 1}}
 	}
 	drill := standing(catalog.DrillRunning)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/feature/apierror"
@@ -45,6 +45,8 @@ type Service struct {
 	Polls func(ctx context.Context, region string) outside.Polls
 	// TestStandbys is [Runner.TestStandbys], for plans. It may be nil.
 	TestStandbys func(context.Context, catalog.Drill) []drill.Finding
+	// Callers is for plans too. It may be nil.
+	Callers ledger.Reader
 }
 
 // facts returns what the descriptions of drills need.
@@ -84,6 +86,9 @@ func (s *Service) PlanDrill(ctx context.Context, r *pb.PlanDrillRequest) (*pb.Pl
 		return nil, err
 	}
 	world := s.PlanWorld(ctx, d.Scope.Region)
+	if s.Callers != nil && d.Kind == catalog.DrillEvacuate {
+		world.Callers = s.Callers(ctx, d.Scope, time.Time{})
+	}
 	if s.TestStandbys != nil {
 		world.Standbys = s.TestStandbys(ctx, d)
 	}
@@ -252,12 +257,7 @@ func (s *Service) ReportDrill(_ context.Context, r *pb.ReportDrillRequest) (*pb.
 }
 
 func (s *Service) story(d catalog.DrillView) drill.Story {
-	return Story(s.Catalog, d, s.Known.Regions(), s.Now())
-}
-
-// Story returns all that the regions have recorded of a drill.
-func Story(c *catalog.Catalog, d catalog.DrillView, regions []string, now time.Time) drill.Story {
-	return drill.Story{Drill: d, Samples: c.Samples(d.ID), Calls: calljudge.Stored(c, d.ID, regions...), Regions: regions, Now: now}
+	return drill.StoryOf(s.Catalog, d, s.Known.Regions(), s.Now())
 }
 
 // anyDrill returns the drill with the ID, or the newest drill if the ID is empty.

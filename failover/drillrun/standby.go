@@ -76,7 +76,7 @@ func (t *standbyTests) start(test func() []drill.Finding) *standbyResult {
 
 // withProviders returns the services whose DNS provider an evacuation may concern.
 func (r *Runner) withProviders(d catalog.Drill) (services []*catalog.Service) {
-	if r.Polls == nil || d.Kind != catalog.DrillEvacuate {
+	if d.Kind != catalog.DrillEvacuate {
 		return nil
 	}
 	cond := r.Catalog.Conditions()
@@ -113,7 +113,7 @@ func blocking(code string, s *catalog.Service, found, do string) drill.Finding {
 // withTestRequests returns the services with a test request that have endpoints in the scope of an evacuation. The clients of this
 // region would move for some of them, and not for the others.
 func (r *Runner) withTestRequests(d catalog.Drill) (moved, others []*catalog.Service) {
-	if r.Tests == nil || d.Kind != catalog.DrillEvacuate {
+	if d.Kind != catalog.DrillEvacuate {
 		return nil, nil
 	}
 	cond := r.Catalog.Conditions()

@@ -47,7 +47,7 @@ func TestPlanTestsTheStandbyOrSaysThatItHasNot(t *testing.T) {
 			}
 			must.OK(t, c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
 		}
-		r := &Runner{Catalog: c, Tests: testrequests.NewSender(c, nil)}
+		r := &Runner{Proposer: Proposer{Catalog: c}, Tests: testrequests.NewSender(c, nil)}
 		findings := r.TestStandbys(t.Context(), catalog.Drill{ID: "d", Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "west"}})
 		if got := lists.Map(findings, func(f drill.Finding) string { return f.Code }); !slices.Equal(got, []string{want}) {
 			t.Errorf("asked in %s: got %v, want %s", asked, findings, want)

@@ -11,12 +11,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/calljudge"
 	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/whatif"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/signals/loadreport"
+	"github.com/federator/federator/telemetry/arrivals"
 	"github.com/federator/federator/test/support/suite"
 )
 
@@ -138,6 +143,20 @@ func (r *rehearsal) report(to *loadreport.Service) {
 	to.ReceiveGolden(report)
 }
 
+// look returns the clients' reports, and those of machines that see their only caller follow the drill at once.
+func (r *rehearsal) look(store *loadreport.Store) arrivals.View {
+	const window = 6 * time.Second
+	list := &arrivalspb.ArrivalList{}
+	list.Clients, _ = calljudge.Clients(store, window, false)
+	for region, idle := range map[string]time.Duration{"us-west": time.Since(r.began), "eu-central": 0} {
+		list.Endpoints = append(list.Endpoints, &arrivalspb.Endpoint{
+			Service: "shop/checkout", Region: region, Cluster: region + "-1", Id: "1", Watched: durationpb.New(time.Hour),
+			Callers: []*arrivalspb.Caller{{Address: "10.0.0.1", Idle: durationpb.New(idle)}},
+		})
+	}
+	return arrivals.NewView(list, window, arrivals.Residents{})
+}
+
 // run returns the report of the drill.
 func (r *rehearsal) run() drill.Report {
 	const before = time.Minute
@@ -152,7 +171,10 @@ func (r *rehearsal) run() drill.Report {
 	}
 	checkout := &catalog.Service{Name: shop("checkout")}
 	for _, region := range []string{"eu-central", "us-west"} {
-		set := &catalog.EndpointSet{Endpoints: []catalog.Endpoint{{Health: catalog.Healthy}}}
+		set := &catalog.EndpointSet{
+			SetKey:    catalog.SetKey{Cluster: region + "-1", Service: checkout.Name},
+			Endpoints: []catalog.Endpoint{{ID: "1", Health: catalog.Healthy}},
+		}
 		checkout.Backends = append(checkout.Backends, catalog.Backend{Region: region, Set: set})
 	}
 	world := func(region string) whatif.World {
@@ -172,6 +194,12 @@ func (r *rehearsal) run() drill.Report {
 		}
 		if elapsed == 0 {
 			w = newCallWatch(load.Store, r, world("us-west"), &v, nil, r.began)
+			all := &drill.World{Services: w.world.Services, Conditions: w.world.Conditions}
+			w.callers = newCallersWatch(all, v.Scope, ledger.TimesOf(&v.Drill, r.began))
+			w.callers.world = all
+		}
+		if elapsed >= 0 && elapsed < r.hold {
+			w.callers.ledger.Note(&ledger.Look{At: time.Now(), Conditions: w.world.Conditions, View: r.look(load.Store)}, w.world.Services)
 		}
 		if elapsed >= r.hold {
 			v.State = catalog.DrillEnded
@@ -183,19 +211,19 @@ func (r *rehearsal) run() drill.Report {
 	}
 	bucket := catalog.SampleBucket{Requests: catalog.RequestCounts{Total: uint64(r.rate)}}
 	if r.lookups {
-		w.proof.noteLookups([]catalog.ServiceName{checkout.Name})
 		bucket.Lookups = 10
 	}
 	standby := newCallWatch(loadreport.NewStore(), noTests{}, world("eu-central"), &v, nil, time.Now())
+	standby.complete = true
 	samples := func(region string, b catalog.SampleBucket) catalog.DrillSamples {
 		return catalog.DrillSamples{Region: region, Start: r.began, Step: catalog.Duration(time.Second), Buckets: []catalog.SampleBucket{b}}
 	}
 	return drill.MakeReport(drill.Story{
-		Drill:   v,
-		Samples: []catalog.DrillSamples{samples("eu-central", catalog.SampleBucket{}), samples("us-west", bucket)},
-		Calls:   map[string]*calljudge.Result{"eu-central": new(standby.result(workloadName)), "us-west": new(w.result(workloadName))},
-		Regions: []string{"eu-central", "us-west"},
-		Now:     time.Now(),
+		Drill:    v,
+		Samples:  []catalog.DrillSamples{samples("eu-central", catalog.SampleBucket{}), samples("us-west", bucket)},
+		Evidence: map[string]*drill.Evidence{"eu-central": new(standby.result(workloadName)), "us-west": new(w.result(workloadName))},
+		Regions:  []string{"eu-central", "us-west"},
+		Now:      time.Now(),
 	})
 }
 
@@ -243,10 +271,9 @@ func TestDrillPassesOnlyIfSuccessfulCallsContinue(t *testing.T) {
 
 func TestDrillWithoutSuccessfulCallsIsUnproven(t *testing.T) {
 	for want, r := range map[string]rehearsal{
-		"us-west: the clients of shop/checkout report no calls": {lookups: true},
-		"no call succeeded while the traffic was away":          {},
-		"us-west: no call to shop/checkout succeeded":           {rate: 10, bad: notFound, share: 1, since: -time.Hour, until: time.Hour},
-		"no call to shop/checkout succeeded in any region":      {rate: 10, wholeRegion: true, share: 1, until: time.Hour},
+		"no client reports whether its calls succeed":  {lookups: true},
+		"but none of its calls succeeded":              {rate: 10, bad: notFound, share: 1, since: -time.Hour, until: time.Hour},
+		"no call succeeded while the traffic was away": {rate: 10, wholeRegion: true, share: 1, until: time.Hour},
 	} {
 		r.hold = 30 * time.Second
 		report := rehearse(t, r, 1)

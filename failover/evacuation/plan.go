@@ -16,6 +16,10 @@ import (
 	"github.com/federator/federator/locality"
 )
 
+// hurryTimeout is how long a plan that delays an evacuation waits for other regions. It still waits for the tests of the standbys,
+// which take long only if one does not answer.
+const hurryTimeout = 800 * time.Millisecond
+
 // Plan implements the gRPC service.
 func (s *Service) Plan(ctx context.Context, r *evacuationpb.StartRequest) (*evacuationpb.PlanResponse, error) {
 	e, err := s.parse(r)
@@ -33,7 +37,13 @@ func (s *Service) Plan(ctx context.Context, r *evacuationpb.StartRequest) (*evac
 		}
 		standbys = s.TestStandbys(ctx, asDrill(e))
 	})
-	world := s.World(ctx, e.Scope.Region)
+	asking := ctx
+	if r.GetHurry() {
+		var cancel context.CancelFunc
+		asking, cancel = context.WithTimeout(ctx, hurryTimeout)
+		defer cancel()
+	}
+	world := s.World(asking, e.Scope.Region)
 	testing.Wait()
 	world.Standbys = standbys
 	plan, err := json.Marshal(makePlan(world, e))

@@ -12,14 +12,13 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/objectapi"
-	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/locality"
-	"github.com/federator/federator/signals/loadreport"
 )
 
 // The limits of evacuations.
@@ -35,13 +34,9 @@ const (
 type Service struct {
 	evacuationpb.UnimplementedEvacuationsServer
 	*objectapi.Store
-	// World returns what a plan is made of, and Load has the load reports.
-	World func(ctx context.Context, region string) drill.World
-	Load  *loadreport.Store
-	// Arrivals returns what machines and load queries have measured.
-	Arrivals func(context.Context, *arrivalspb.Selection) *arrivalspb.ArrivalList
-	// OnlyReportingClients returns the services whose load reports have all calls.
-	OnlyReportingClients func(context.Context) map[catalog.ServiceName]bool
+	// World returns what a plan is made of, and Callers the traffic that really reaches endpoints.
+	World   func(ctx context.Context, region string) drill.World
+	Callers ledger.Reader
 	// TestStandbys sends the test requests to where the traffic would go.
 	TestStandbys func(context.Context, catalog.Drill) []drill.Finding
 }

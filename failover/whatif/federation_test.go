@@ -210,7 +210,7 @@ func (f *simFederation) served(context.Context) arrivals.View {
 			list.Loads = append(list.Loads, exchange.Loads()...)
 		}
 	}
-	return arrivals.NewView(list)
+	return arrivals.NewView(list, 0, arrivals.Residents{})
 }
 
 func (f *simFederation) dial(_ context.Context, to catalog.Replica) (grpc.ClientConnInterface, io.Closer, error) {

@@ -22,12 +22,12 @@ const maxFindings = 5
 const maxStatusRegions = 64
 
 // drillStarter implements [objectsync.Drills].
-type drillStarter struct{ *drillrun.Runner }
+type drillStarter struct{ drillrun.Proposer }
 
 // Report summarizes a drill for the status of its Drill resource.
 func (i drillStarter) Report(v *catalog.DrillView) objectsync.DrillReport {
 	members := i.Members.Regions()
-	r := drill.MakeReport(drillrun.Story(i.Catalog, *v, members, i.Catalog.Now()))
+	r := drill.MakeReport(drill.StoryOf(i.Catalog, *v, members, i.Catalog.Now()))
 	out := objectsync.DrillReport{
 		Outcome: string(r.Outcome), Detail: r.Detail, Verdict: string(r.Verdict),
 		Lookups: r.Totals.Lookups, Failed: r.Totals.Failed, Begun: v.Begun, Ended: v.Ended,
@@ -55,10 +55,10 @@ func (i drillStarter) StartDrill(ctx context.Context, d catalog.Drill) error {
 		return &objectsync.Refusal{Reason: v1alpha1.ReasonUnsafe, Message: "there is no region " + d.Scope.Region + "; the regions are " + strings.Join(known, ", ")}
 	}
 	drillrun.AwaitFreeVote(ctx, i.Catalog, i.Members.Self.Region)
-	if unsafe := drill.Unsafe(i.Runner.Judge(d)); len(unsafe) > 0 {
+	if unsafe := drill.Unsafe(i.Judge(d)); len(unsafe) > 0 {
 		return &objectsync.Refusal{Reason: v1alpha1.ReasonUnsafe, Message: "its plan is unsafe: " + strings.Join(unsafe[:min(len(unsafe), maxFindings)], "; ")}
 	}
-	err := i.Runner.Propose(ctx, &state.StartDrill{Drill: d})
+	err := i.Propose(ctx, &state.StartDrill{Drill: d})
 	if !errors.Is(err, state.ErrConflict) {
 		return err
 	}
@@ -79,7 +79,7 @@ func (i drillStarter) has(key catalog.ObjectKey) (exists bool) {
 
 // StopDrill implements [objectsync.Drills].
 func (i drillStarter) StopDrill(ctx context.Context, id, reason string) error {
-	return i.Runner.Propose(ctx, &state.MarkBallot{Drill: id, End: &catalog.DrillEnd{
+	return i.Propose(ctx, &state.MarkBallot{Drill: id, End: &catalog.DrillEnd{
 		Outcome: catalog.OutcomeStopped, Reason: brief.Clip(reason, 1000, "..."), Actor: i.Region.Meta().Actor, At: i.Catalog.Now().UTC(),
 	}})
 }

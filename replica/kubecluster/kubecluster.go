@@ -23,7 +23,6 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/dataplane/sidecar"
-	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/failover/rollout/rolloutrun"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/identity"
@@ -91,7 +90,6 @@ type Config struct {
 	Rights    *kube.Rights // tracks denied permissions; if it is set, the caller runs it
 	Region    *consensus.Region
 	Members   *membership.Members
-	Drills    *drillrun.Runner
 	Rollouts  *rolloutrun.Runner
 	Catalog   *catalog.Catalog
 	Loaded    func() bool // reports whether the local region is in the catalog

@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/failover/rollout/rolloutrun"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/state"
@@ -29,7 +30,8 @@ func (k *Cluster) openObjects() error {
 		API: api, Services: k.Exports,
 		Cluster: k.self.Cluster, Region: k.self.Region, TrustDomain: k.Members.TrustDomain, Catalog: k.Catalog,
 		Federation: ObjectStore{k.Members, k.Region}, Leading: k.Writer.Leading, RecordEvent: k.Writer.Tell,
-		Rollouts: rolloutStarter{k}, Drills: drillStarter{k.Drills}, External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
+		Rollouts: rolloutStarter{k}, Drills: drillStarter{drillrun.Proposer{Region: k.Region, Members: k.Members, Catalog: k.Catalog}},
+		External: k.External, Log: k.Log.WithGroup("kube"), Metrics: k.Metrics,
 	}
 	if k.Local != nil { // the cluster's own catalog, which exists only with sidecars or ingress
 		config.Local, config.WithoutSidecars = k.Local, !k.Sidecars

@@ -129,7 +129,7 @@ type ResolutionPolicySpec struct {
 	// SkipProbes keeps "federator check --probe" from connecting to the service's endpoints. Health checks go on.
 	// +optional
 	SkipProbes *bool `json:"skipProbes,omitempty"`
-	// TestRequest is a harmless HTTP GET request, which each region sends to the service during a drill.
+	// TestRequest is a harmless request or connection, which each region sends to the service during a drill.
 	// +optional
 	TestRequest *TestRequest `json:"testRequest,omitempty"`
 	// CloseConnections makes machines close the kept connections of an endpoint that is evacuated, drilled or in maintenance.
@@ -176,22 +176,22 @@ type LoadQuery struct {
 	Query string `json:"query"`
 }
 
-// TestRequest is a harmless HTTP GET request. It succeeds with a status from 200 to 299.
+// TestRequest is a harmless HTTP GET request, which succeeds with a status from 200 to 299, or a TCP connection.
 type TestRequest struct {
 	// Port is the number of a TCP port of the service.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port"`
-	// Path begins with a slash, and may have a query.
-	// +required
+	// Path begins with a slash, and may have a query. Without it, the test only opens a connection.
+	// +optional
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:Pattern=`^/[!-~]*$`
-	Path string `json:"path"`
-	// TLS makes the request use HTTPS. The server's certificate is not verified.
+	Path string `json:"path,omitempty"`
+	// TLS makes the request use TLS. The server's certificate is not verified.
 	// +optional
 	TLS bool `json:"tls,omitempty"`
-	// Contains is a text that the body of the response must have.
+	// Contains is a text that the body of the response must have, or without a path the server's greeting.
 	// +optional
 	// +kubebuilder:validation:MaxLength=256
 	Contains string `json:"contains,omitempty"`

@@ -12,7 +12,7 @@ import (
 
 func shop(name string) catalog.ServiceName { return catalog.ServiceName{Namespace: "shop", Name: name} }
 
-func TestDependenciesNameOnlyAddressesOfOneService(t *testing.T) {
+func TestDependenciesCountForEachServiceOfAMachine(t *testing.T) {
 	var services []*catalog.Service
 	for name, address := range map[string]string{"db": "10.0.0.1", "web": "10.0.0.2", "mail": "10.0.0.3", "cron": "10.0.0.3"} {
 		set := &catalog.EndpointSet{Endpoints: []catalog.Endpoint{{Address: netip.MustParseAddr(address)}}}
@@ -20,8 +20,10 @@ func TestDependenciesNameOnlyAddressesOfOneService(t *testing.T) {
 	}
 	callers := []*arrivalspb.Caller{{Address: "10.0.0.1"}, {Address: "10.0.0.2"}, {Address: "10.0.0.3"}, {Address: "10.0.0.4"}}
 	list := &arrivalspb.ArrivalList{Endpoints: []*arrivalspb.Endpoint{{Service: "shop/db", Region: "east", Callers: callers}}}
-	want := []Dependency{{From: shop("web"), To: shop("db"), Region: "west"}}
-	if got := Dependencies(list, services, &catalog.Conditions{}); !slices.Equal(got, want) {
+	want := []Dependency{{shop("cron"), shop("db"), "west"}, {shop("mail"), shop("db"), "west"}, {shop("web"), shop("db"), "west"}}
+	got := Dependencies(list, services, &catalog.Conditions{})
+	slices.SortFunc(got, func(a, b Dependency) int { return a.From.Compare(b.From) })
+	if !slices.Equal(got, want) {
 		t.Errorf("expected %v, found %v", want, got)
 	}
 }

@@ -62,8 +62,8 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			withdrawn := c.To.Withdrawn.AsDuration()
 			isLeftOpen := c.LeftOpen != arrivalspb.Doubt_DOUBT_UNSPECIFIED && withdrawn >= reportAfter
 			if isLeftOpen || c.IsActive() && withdrawn-c.Idle.AsDuration() >= reportAfter {
-				found = append(found, fmt.Sprintf("%s still calls %s, %s", c.Who(), c.To.Id, c.How(withdrawn)))
-				advice = append(advice, c.Advice(withdrawn))
+				found = append(found, fmt.Sprintf("%s still calls %s, %s", c.Who(), c.To.Id, c.Stay(withdrawn).How()))
+				advice = append(advice, c.Stay(withdrawn).Advice())
 			}
 		}
 		if len(found) == 0 || !slices.ContainsFunc(locality.AllBackends(service), serves) { // in panic mode they are sent there

@@ -1,10 +1,13 @@
 package arrivals
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/telemetry/endpointhistory"
 )
 
 // Dependency says that a service in a region has called another one.
@@ -13,61 +16,90 @@ type Dependency struct {
 	Region   string
 }
 
+// Resident is an endpoint at the address of a caller.
+type Resident struct {
+	Service               catalog.ServiceName
+	Region, Cluster, Zone string
+	// HasLeft is true if it is no longer in the catalog.
+	HasLeft bool
+}
+
+// Residents finds the endpoints at an address. The zero value has none.
+type Residents struct {
+	topology *catalog.Topology
+	byHost   map[host][]Resident
+}
+
 // host is an address, which is valid only in its own network.
 type host struct {
 	network string
 	address netip.Addr
 }
 
-func hostOf(c *catalog.Conditions, region string, address netip.Addr) host {
-	if !c.Topology.Separate() {
+func (r Residents) hostOf(region string, address netip.Addr) host {
+	if !r.topology.Separate() {
 		return host{address: address}
 	}
-	return host{c.Topology.Networks[region], address}
+	return host{r.topology.Networks[region], address}
 }
 
-// residents has the service and the region of each address. The service is zero if several share the address.
-type residents map[host]Dependency
-
-func residentsOf(services []*catalog.Service, c *catalog.Conditions) residents {
-	all := residents{}
+// ResidentsOf indexes the endpoints of all services. Those that have departed count only where no other has the address now.
+func ResidentsOf(services []*catalog.Service, c *catalog.Conditions, departed []endpointhistory.Departure) Residents {
+	r := Residents{topology: c.Topology, byHost: map[host][]Resident{}}
+	add := func(address netip.Addr, resident Resident) {
+		at := r.hostOf(resident.Region, address)
+		known := r.byHost[at]
+		isTaken := len(known) > 0 && (known[len(known)-1].Service == resident.Service || resident.HasLeft && !known[0].HasLeft)
+		if !isTaken && !address.IsLoopback() {
+			r.byHost[at] = append(known, resident)
+		}
+	}
 	for _, s := range services {
 		for _, b := range s.Backends {
 			for i := range b.Set.Endpoints {
-				at := hostOf(c, b.Region, b.Set.Endpoints[i].Address)
-				if other, exists := all[at]; exists && other.From != s.Name || at.address.IsLoopback() {
-					all[at] = Dependency{}
-				} else {
-					all[at] = Dependency{From: s.Name, Region: b.Region}
-				}
+				e := &b.Set.Endpoints[i]
+				add(e.Address, Resident{Service: s.Name, Region: b.Region, Cluster: b.Set.Cluster, Zone: e.Zone})
 			}
 		}
 	}
-	return all
+	for _, d := range departed {
+		add(d.Address, Resident{Service: d.Service, Region: d.Region, HasLeft: true})
+	}
+	return r
 }
 
-// each visits the callers whose address belongs to exactly one service, other than the one that they call.
-func (r residents) each(list *arrivalspb.ArrivalList, c *catalog.Conditions, visit func(*arrivalspb.Caller, Dependency)) {
-	for _, e := range list.GetEndpoints() {
-		to, err := catalog.ParseServiceName(e.Service)
-		for _, caller := range e.Callers {
-			address, _ := netip.ParseAddr(caller.Address) // clean has checked it
-			if d := r[hostOf(c, e.Region, address)]; err == nil && d.Region != "" && d.From != to {
-				d.To = to
-				visit(caller, d)
-			}
+// Behind returns the endpoints that may have made a call. A machine cannot tell which of its services has. The called service is
+// left out.
+func (r Residents) Behind(c Call) []Resident {
+	address, _ := netip.ParseAddr(c.Address) // clean has checked it
+	return slices.DeleteFunc(slices.Clone(r.byHost[r.hostOf(c.To.Region, address)]), func(resident Resident) bool {
+		return resident.Service.String() == c.To.Service
+	})
+}
+
+// name names the callers whose address belongs to exactly one service.
+func (r Residents) name(list *arrivalspb.ArrivalList) {
+	for _, c := range CallsOf(list.GetEndpoints()...) {
+		if behind := r.Behind(c); len(behind) == 1 {
+			c.Service = behind[0].Service.String()
 		}
 	}
 }
 
-func nameCallers(list *arrivalspb.ArrivalList, services []*catalog.Service, c *catalog.Conditions) {
-	residentsOf(services, c).each(list, c, func(caller *arrivalspb.Caller, d Dependency) { caller.Service = d.From.String() })
-}
-
-// Dependencies returns which services have called which. It may list one several times.
-func Dependencies(list *arrivalspb.ArrivalList, services []*catalog.Service, c *catalog.Conditions) (all []Dependency) {
-	if len(list.GetEndpoints()) > 0 {
-		residentsOf(services, c).each(list, c, func(_ *arrivalspb.Caller, d Dependency) { all = append(all, d) })
+// Dependencies returns which services have called which. A call from a machine counts for each of its services.
+func Dependencies(list *arrivalspb.ArrivalList, services []*catalog.Service, c *catalog.Conditions) []Dependency {
+	if len(list.GetEndpoints()) == 0 {
+		return nil
 	}
-	return all
+	residents := ResidentsOf(services, c, nil)
+	all := map[Dependency]bool{}
+	for _, call := range CallsOf(list.GetEndpoints()...) {
+		to, err := catalog.ParseServiceName(call.To.Service)
+		for _, from := range residents.Behind(call) {
+			if err == nil {
+				all[Dependency{From: from.Service, To: to, Region: from.Region}] = true
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(all))
 }

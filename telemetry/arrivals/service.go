@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"google.golang.org/grpc"
@@ -19,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/peering/exchange"
 	"github.com/federator/federator/peering/rpc"
+	"github.com/federator/federator/telemetry/endpointhistory"
 )
 
 // maxCallers limits those in one list. Each endpoint keeps its most recent one, so that no traffic seems to have left.
@@ -32,6 +34,12 @@ type Service struct {
 	// Machines returns the reports of this replica's machines, and Loads the results of its queries.
 	Machines func(selects func(catalog.ServiceName) bool) []*arrivalspb.Endpoint
 	Loads    func() []*arrivalspb.Load
+	// Clients returns what the clients of the whole region have reported, and whether that is complete.
+	Clients func(window time.Duration, withHistory bool) (clients []*arrivalspb.Client, isComplete bool)
+	// Unexported returns those of this replica's Kubernetes cluster. It may be nil.
+	Unexported func() []*arrivalspb.Unexported
+	// Departed returns the endpoints that have left the catalog in the last hours.
+	Departed func() []endpointhistory.Departure
 }
 
 // Feature returns the service, and the finding.
@@ -58,7 +66,7 @@ func (x *Service) List(ctx context.Context, s *arrivalspb.Selection) (*arrivalsp
 	list := x.Read(ctx, s)
 	for _, c := range CallsOf(list.Endpoints...) {
 		if c.To.Withdrawn != nil && c.IsActive() {
-			c.Stays = c.How(c.To.Withdrawn.AsDuration())
+			c.Stays = c.Stay(c.To.Withdrawn.AsDuration()).How()
 		}
 	}
 	return list, nil
@@ -66,29 +74,60 @@ func (x *Service) List(ctx context.Context, s *arrivalspb.Selection) (*arrivalsp
 
 // Read asks the selected regions, and names the callers that are registered services.
 func (x *Service) Read(ctx context.Context, s *arrivalspb.Selection) *arrivalspb.ArrivalList {
+	list, _ := x.read(ctx, s)
+	return list
+}
+
+// Look is like [Service.Read], and indexes the result.
+func (x *Service) Look(ctx context.Context, s *arrivalspb.Selection) View {
+	list, residents := x.read(ctx, s)
+	return NewView(list, s.GetClientWindow().AsDuration(), residents)
+}
+
+func (x *Service) read(ctx context.Context, s *arrivalspb.Selection) (list *arrivalspb.ArrivalList, residents Residents) {
 	regions := x.Members.Regions()
 	if s.GetRegion() != "" {
 		regions = []string{s.GetRegion()}
 	}
-	list := x.collect(ctx, s, regions)
+	list = x.collect(ctx, s, regions)
 	slices.SortFunc(list.Endpoints, func(a, b *arrivalspb.Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Region, b.Region), cmp.Compare(a.Id, b.Id))
 	})
 	if len(list.Endpoints) > 0 {
-		nameCallers(list, x.Catalog.Services(), x.Catalog.Conditions())
+		residents = ResidentsOf(x.Catalog.Services(), x.Catalog.Conditions(), x.Departed())
+		residents.name(list)
 	}
-	return list
+	return list, residents
 }
 
 // Collect implements [arrivalspb.ArrivalsServer]. Only a trusted region may learn who calls.
 func (x *Service) Collect(ctx context.Context, r *arrivalspb.CollectRequest) (*arrivalspb.ArrivalList, error) {
-	if peer, _ := rpc.PeerID(ctx); !x.Catalog.Trusts(peer.Region) && !r.GetSelection().GetOnlyLoads() {
+	s := r.GetSelection()
+	peer, _ := rpc.PeerID(ctx)
+	isTrusted := x.Catalog.Trusts(peer.Region)
+	if !isTrusted && !s.GetOnlyLoads() && s.GetClientWindow() == nil {
 		return nil, status.Errorf(codes.PermissionDenied, "it does not trust region %s", peer.Region)
 	}
+	var list *arrivalspb.ArrivalList
 	if r.GetWholeRegion() {
-		return x.collect(ctx, r.GetSelection(), nil), nil
+		list = x.collect(ctx, s, nil)
+	} else {
+		list = x.own(s)
 	}
-	return x.own(r.GetSelection()), nil
+	if !isTrusted {
+		list.Endpoints = nil
+		list.Unexported = nil
+		for _, c := range list.Clients {
+			c.Caller = ""
+		}
+	}
+	return list, nil
+}
+
+// selects reports whether a selection has a service.
+func selects(s *arrivalspb.Selection, service string) bool {
+	namespace, _, _ := strings.Cut(service, "/")
+	return slices.Contains([]string{"", service, namespace + "/*"}, s.GetService())
 }
 
 func (x *Service) own(s *arrivalspb.Selection) *arrivalspb.ArrivalList {
@@ -96,13 +135,12 @@ func (x *Service) own(s *arrivalspb.Selection) *arrivalspb.ArrivalList {
 	if s.GetRegion() != "" && s.GetRegion() != x.Members.Self.Region {
 		return list
 	}
-	selects := func(service string) bool {
-		namespace, _, _ := strings.Cut(service, "/")
-		return slices.Contains([]string{"", service, namespace + "/*"}, s.GetService())
-	}
-	list.Loads = slices.DeleteFunc(x.Loads(), func(l *arrivalspb.Load) bool { return !selects(l.Service) })
+	list.Loads = slices.DeleteFunc(x.Loads(), func(l *arrivalspb.Load) bool { return !selects(s, l.Service) })
 	if !s.GetOnlyLoads() {
-		list.Endpoints = x.Machines(func(name catalog.ServiceName) bool { return selects(name.String()) })
+		list.Endpoints = x.Machines(func(name catalog.ServiceName) bool { return selects(s, name.String()) })
+	}
+	if s.GetClientWindow() != nil && s.GetService() == "" && x.Unexported != nil {
+		list.Unexported = x.Unexported()
 	}
 	list.Endpoints = slices.DeleteFunc(list.Endpoints, func(e *arrivalspb.Endpoint) bool { return s.GetOnlyWithdrawn() && e.Withdrawn == nil })
 	clean(list)
@@ -112,6 +150,10 @@ func (x *Service) own(s *arrivalspb.Selection) *arrivalspb.ArrivalList {
 // collect returns the arrivals of this region and of the listed ones.
 func (x *Service) collect(ctx context.Context, s *arrivalspb.Selection, regions []string) *arrivalspb.ArrivalList {
 	list := x.own(s)
+	if window := min(s.GetClientWindow().AsDuration(), time.Minute); window > 0 {
+		clients, isComplete := x.Clients(window, s.GetWithHistory())
+		addClients(list, slices.DeleteFunc(clients, func(c *arrivalspb.Client) bool { return !selects(s, c.Service) }), x.Members.Self.Region, isComplete)
+	}
 	ask := func(ctx context.Context, conn *grpc.ClientConn, to exchange.Source) (*arrivalspb.ArrivalList, error) {
 		return arrivalspb.NewArrivalsClient(conn).Collect(ctx, &arrivalspb.CollectRequest{Selection: s, WholeRegion: to.IsRegion()})
 	}
@@ -130,10 +172,26 @@ func (x *Service) collect(ctx context.Context, s *arrivalspb.Selection, regions 
 			l.Region = reply.Region
 			list.Loads = append(list.Loads, l)
 		}
+		for _, u := range reply.Answer.GetUnexported() {
+			u.Region = reply.Region
+			list.Unexported = append(list.Unexported, u)
+		}
+		addClients(list, reply.Answer.GetClients(), reply.Region, len(reply.Answer.GetClientRegions()) > 0)
 		list.Gaps = append(list.Gaps, reply.Answer.GetGaps()...)
 	}
 	clean(list)
 	return list
+}
+
+// addClients adds those of one region to a list.
+func addClients(list *arrivalspb.ArrivalList, clients []*arrivalspb.Client, region string, isComplete bool) {
+	for _, c := range clients[:min(len(clients), maxCallers)] {
+		c.ClientRegion = region
+		list.Clients = append(list.Clients, c)
+	}
+	if isComplete && len(clients) <= maxCallers {
+		list.ClientRegions = append(list.ClientRegions, region)
+	}
 }
 
 // clean limits what machines and other replicas have sent.
@@ -164,6 +222,14 @@ func clean(list *arrivalspb.ArrivalList) {
 		e.CannotClose = printable(e.CannotClose)
 	}
 	list.Loads = slices.DeleteFunc(list.Loads, func(l *arrivalspb.Load) bool { return !isRate(l.RequestsPerSecond) })
+	list.Clients = slices.DeleteFunc(list.Clients, func(c *arrivalspb.Client) bool { return !isRate(c.Requests) || !isRate(c.Open) })
+	for _, c := range list.Clients {
+		c.Caller = printable(c.Caller)
+	}
+	list.Unexported = slices.DeleteFunc(list.Unexported, func(u *arrivalspb.Unexported) bool {
+		_, err := catalog.ParseServiceName(u.Service)
+		return err != nil
+	})
 	list.Gaps = brief.Most(list.Gaps, 20)
 	for i, gap := range list.Gaps {
 		list.Gaps[i] = printable(gap)

@@ -27,7 +27,9 @@ const (
 	StartWithin = 5 * time.Minute
 	// servedFor is how long a service that has left the catalog does not count as new when it returns.
 	servedFor = 24 * time.Hour
-	// maxRemembered limits the endpoints that have been down, and the services that have left.
+	// departedFor is how long machines remember a caller, which may be an endpoint that has left since.
+	departedFor = 6 * time.Hour
+	// maxRemembered limits the endpoints that have been down, those that have left, and the services that have left.
 	maxRemembered = 10_000
 )
 
@@ -43,7 +45,15 @@ type History struct {
 	starting map[catalog.ServiceName]time.Time
 	left     map[catalog.ServiceName]withdrawal
 	outages  map[endpointKey]*outages
+	departed map[Departure]time.Time
 	swept    time.Time
+}
+
+// Departure is an endpoint that has left the catalog, for example in a deploy.
+type Departure struct {
+	Service catalog.ServiceName
+	Region  string
+	Address netip.Addr
 }
 
 type endpointKey struct {
@@ -78,6 +88,7 @@ func New(now time.Time) *History {
 		starting: map[catalog.ServiceName]time.Time{},
 		left:     map[catalog.ServiceName]withdrawal{},
 		outages:  map[endpointKey]*outages{},
+		departed: map[Departure]time.Time{},
 	}
 }
 
@@ -191,6 +202,9 @@ func (h *History) compare(before, after *catalog.Service, now time.Time) {
 			switch state, exists := states[e.ID]; {
 			case !exists || state == catalog.Draining: // on purpose, unless [History.NoteCrash] has said otherwise
 				h.outages[key].forgive()
+				if !exists && len(h.departed) < maxRemembered {
+					h.departed[Departure{old.Set.Service, old.Region, e.Address}] = now
+				}
 			case was.Available() && (state == catalog.Unhealthy || state == stopping):
 				if o := h.wentDown(key, e.Address, now); o != nil {
 					o.mayBeStopping = state == stopping
@@ -289,6 +303,14 @@ func (h *History) sweep(now time.Time) {
 		return now.Sub(o.down) > window && now.After(o.flapsUntil) || isFull && len(o.returns) == 0
 	})
 	maps.DeleteFunc(h.left, func(_ catalog.ServiceName, w withdrawal) bool { return now.Sub(w.at) > servedFor })
+	maps.DeleteFunc(h.departed, func(_ Departure, at time.Time) bool { return now.Sub(at) > departedFor })
+}
+
+// Departed returns the endpoints that have left in the last hours. Some may have come back.
+func (h *History) Departed() []Departure {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Collect(maps.Keys(h.departed))
 }
 
 // Starting returns the services in the catalog that are new, and have not had an available endpoint yet.

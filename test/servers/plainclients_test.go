@@ -75,7 +75,7 @@ func TestPlainClientsGetVerdicts(t *testing.T) {
 	expect(3, `west +unproven`, "what-if")
 	expect(3, "no ResolutionPolicy declares a capacity", "what-if")
 	expect(3, "UNPROVEN", "drill", "plan", "--evacuate", "west")
-	drill(3, "west: the clients of shop/checkout report no calls")
+	drill(3, "for shop/checkout, no client reports whether its calls succeed")
 
 	t.Log("the lookups show that a capacity is not enough")
 	policy := p.policyOfTheManual()

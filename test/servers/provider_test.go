@@ -80,14 +80,14 @@ func TestGdnsdFollowsThroughNginx(t *testing.T) {
 	policy := strings.Replace(p.manual("yaml", "outsideTraffic"), "{}", "{providerDelay: 8s}", 1) + "  testRequest: {port: 8080, path: /}\n"
 	admin.CLI("apply", "-f", p.fleet.Write("policy.yaml", policy)).OK(t)
 	says("no provider has polled west", "drill", "plan", "--evacuate", "west")
-	if report := drill("unpolled"); !strings.HasPrefix(report, "UNPROVEN: the outside traffic of shop/web was not moved") {
+	if report := drill("unpolled"); !strings.HasPrefix(report, "UNPROVEN") || !strings.Contains(report, "outside traffic was not moved") {
 		t.Errorf("a drill without a provider:\n%s", report)
 	}
 
 	p.startGdnsd()
 	says("the outside traffic of shop/web will move", "drill", "plan", "--evacuate", "west")
 	says("short-hold", "drill", "plan", "--evacuate", "west", "--hold", "5s")
-	const onlyDoubt = "UNPROVEN: for shop/web, it is unknown whether the real traffic left" // its servers are listed, and have no load query
+	const onlyDoubt = "UNPROVEN: west: for shop/web, not all callers are known" // its servers are listed, and have no load query
 	if report := drill("polled"); !strings.HasPrefix(report, onlyDoubt) || !strings.Contains(report, "the provider of shop/web was told to leave west") {
 		t.Errorf("a drill with a provider:\n%s", report)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/canary"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/failover/calljudge"
+	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/selfcheck"
 	"github.com/federator/federator/ingress/ingresscheck"
@@ -56,7 +56,7 @@ func specTypes() map[catalog.ObjectKind]reflect.Type {
 		"departure":            reflect.TypeFor[any](), // its type is not exported
 		"distances":            reflect.TypeFor[catalog.Distances](),
 		"drill":                reflect.TypeFor[catalog.Drill](),
-		"drill-calls":          reflect.TypeFor[calljudge.Result](),
+		"drill-calls":          reflect.TypeFor[drill.Evidence](),
 		"drill-requests":       reflect.TypeFor[catalog.DrillRequests](),
 		"drill-samples":        reflect.TypeFor[catalog.DrillSamples](),
 		"egressgrants":         reflect.TypeFor[list[grants.Grant]](),

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/test/support/await"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/suite"
@@ -101,8 +102,8 @@ func TestDrillJudgesTheCallsThatItMoves(t *testing.T) {
 				t.Errorf("expected the outcome %s, found %s and the verdict %s: %v", outcome, report.Outcome, report.Verdict, report.Why)
 			}
 			if kind == "grpc-refused" {
-				if len(worse) != 1 || !worse[0].Silent {
-					t.Errorf("expected a finding of silence, found %v", worse)
+				if l := report.Regions[len(report.Regions)-1].Calls.Ledger; !l.HasFailed() || l.Entries[0].Fate != ledger.Vanished {
+					t.Errorf("expected a caller that has vanished, found %+v", l)
 				}
 			} else if len(worse) != 1 || worse[0].Service != s.expand("$NS/shop") || worse[0].Region != "east" || string(worse[0].Cause)+worse[0].Detail == "" {
 				t.Errorf("expected a finding with the service, the place and the cause, found %v", worse)

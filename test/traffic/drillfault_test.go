@@ -49,7 +49,7 @@ func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
 	await.Until(s, patience, "the report to count the requests", func() error {
 		var report drill.Report
 		must.OK(s, json.Unmarshal([]byte(s.runDespiteFindings("east", "drill", "report", id, "-o", "json").Out), &report))
-		if report.Verdict != drill.Passed || report.Totals.Requests.Total == 0 {
+		if !report.Final || report.Verdict != drill.Unproven || report.Totals.Requests.Total == 0 { // nothing judges the fault's effect
 			return fmt.Errorf("found the verdict %s (%v) and %+v", report.Verdict, report.Why, report.Totals)
 		}
 		return nil

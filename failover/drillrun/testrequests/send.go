@@ -20,9 +20,10 @@ import (
 
 const (
 	defaultTimeout = 2 * time.Second
-	// maxBody is how much of a response is read.
-	maxBody   = 1 << 20
-	userAgent = "federator-drill"
+	// maxBody is how much of a response is read, and maxGreeting how much of a connection without a request.
+	maxBody     = 1 << 20
+	maxGreeting = 4 << 10
+	userAgent   = "federator-drill"
 )
 
 // failure is an error whose text is fit for a report, because it quotes nothing that a server has sent.
@@ -51,6 +52,9 @@ func send(ctx context.Context, address netip.AddrPort, service catalog.ServiceNa
 		scheme = "https"
 	}
 	host := service.Name + "." + service.Namespace + ".svc.clusterset.local"
+	if r.Path == "" {
+		return connect(ctx, address, host, r)
+	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s://%s:%d%s", scheme, host, r.Port, r.Path), nil)
 	if err != nil || request.URL.Hostname() != host {
 		return failure("testRequest.path is invalid")
@@ -81,6 +85,34 @@ func send(ctx context.Context, address netip.AddrPort, service catalog.ServiceNa
 		return failure(signals.BrokenResponse.Meaning())
 	case !bytes.Contains(body, []byte(r.Contains)):
 		return failure("the response lacks the text of testRequest.contains")
+	}
+	return nil
+}
+
+// connect opens a TCP connection, and sends nothing but a TLS handshake. It waits for a greeting only if the request names one.
+func connect(ctx context.Context, address netip.AddrPort, host string, r *catalog.TestRequest) error {
+	dialer := &net.Dialer{ControlContext: ownconn.Mark}
+	dial := dialer.DialContext
+	if r.TLS {
+		dial = (&tls.Dialer{NetDialer: dialer, Config: &tls.Config{ServerName: host, InsecureSkipVerify: true}}).DialContext // as in send
+	}
+	conn, err := dial(ctx, "tcp", address.String())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	greeting := make([]byte, 0, maxGreeting)
+	for !bytes.Contains(greeting, []byte(r.Contains)) {
+		n, err := conn.Read(greeting[len(greeting):maxGreeting])
+		greeting = greeting[:len(greeting)+n]
+		switch {
+		case bytes.Contains(greeting, []byte(r.Contains)):
+		case len(greeting) == maxGreeting || err != nil && len(greeting) > 0:
+			return failure("the greeting lacks the text of testRequest.contains")
+		case err != nil:
+			return err
+		}
 	}
 	return nil
 }

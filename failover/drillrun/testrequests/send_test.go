@@ -99,6 +99,47 @@ func TestSendNoticesEveryWayToFail(t *testing.T) {
 	}
 }
 
+func TestSendWithoutAPathOnlyConnects(t *testing.T) {
+	greeting := func(text string) netip.AddrPort {
+		l := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+		t.Cleanup(func() { _ = l.Close() })
+		go func() {
+			if conn, err := l.Accept(); err == nil {
+				defer conn.Close()
+				_, _ = io.WriteString(conn, text)
+				if sent, _ := io.ReadAll(conn); len(sent) > 0 {
+					t.Errorf("the test sent %q", sent)
+				}
+			}
+		}()
+		return netip.MustParseAddrPort(l.Addr().String())
+	}
+	secure := httptest.NewTLSServer(http.NotFoundHandler())
+	defer secure.Close()
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	short := new(catalog.Duration(100 * time.Millisecond))
+	for _, c := range []struct {
+		name    string
+		address netip.AddrPort
+		request catalog.TestRequest
+		want    string
+	}{
+		{name: "a silent server", address: greeting("")},
+		{name: "a closed port", address: addressOf(closed), want: "refused"},
+		{name: "a greeting", address: greeting("220 mail ready"), request: catalog.TestRequest{Contains: "220"}},
+		{name: "another one", address: greeting("421 busy"), request: catalog.TestRequest{Contains: "220", Timeout: short}, want: "lacks"},
+		{name: "an endless one", address: greeting(strings.Repeat("x", maxGreeting)), request: catalog.TestRequest{Contains: "220"}, want: "lacks"},
+		{name: "none", address: greeting(""), request: catalog.TestRequest{Contains: "220", Timeout: short}, want: "timeout"},
+		{name: "TLS", address: addressOf(secure), request: catalog.TestRequest{TLS: true}},
+		{name: "no TLS", address: serve(t, http.NotFound), request: catalog.TestRequest{TLS: true}, want: "TLS handshake failed"},
+	} {
+		if got := Try(t.Context(), c.address, web, &c.request); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: expected %q, found %q", c.name, c.want, got)
+		}
+	}
+}
+
 func TestSendKeepsTheHostWhateverThePath(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Host, r.RequestURI) }))
 	defer server.Close()

@@ -91,7 +91,11 @@ type Selection struct {
 	// Leaves out the endpoints that clients are meant to call.
 	OnlyWithdrawn bool `protobuf:"varint,3,opt,name=only_withdrawn,json=onlyWithdrawn,proto3" json:"only_withdrawn,omitempty"`
 	// Leaves out all endpoints.
-	OnlyLoads     bool `protobuf:"varint,4,opt,name=only_loads,json=onlyLoads,proto3" json:"only_loads,omitempty"`
+	OnlyLoads bool `protobuf:"varint,4,opt,name=only_loads,json=onlyLoads,proto3" json:"only_loads,omitempty"`
+	// Adds the calls that clients have reported in this time before now.
+	ClientWindow *durationpb.Duration `protobuf:"bytes,5,opt,name=client_window,json=clientWindow,proto3" json:"client_window,omitempty"`
+	// Adds their other callers of the last hour, and sets Client.is_steady.
+	WithHistory   bool `protobuf:"varint,6,opt,name=with_history,json=withHistory,proto3" json:"with_history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,6 +158,20 @@ func (x *Selection) GetOnlyLoads() bool {
 	return false
 }
 
+func (x *Selection) GetClientWindow() *durationpb.Duration {
+	if x != nil {
+		return x.ClientWindow
+	}
+	return nil
+}
+
+func (x *Selection) GetWithHistory() bool {
+	if x != nil {
+		return x.WithHistory
+	}
+	return false
+}
+
 type CollectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Selection     *Selection             `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
@@ -211,7 +229,11 @@ type ArrivalList struct {
 	Endpoints []*Endpoint            `protobuf:"bytes,1,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
 	Loads     []*Load                `protobuf:"bytes,2,rep,name=loads,proto3" json:"loads,omitempty"`
 	// Says which replicas or regions are missing, one sentence each.
-	Gaps          []string `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Gaps []string `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// These are set only with Selection.client_window. client_regions are those whose clients are all included.
+	Clients       []*Client     `protobuf:"bytes,4,rep,name=clients,proto3" json:"clients,omitempty"`
+	ClientRegions []string      `protobuf:"bytes,5,rep,name=client_regions,json=clientRegions,proto3" json:"client_regions,omitempty"`
+	Unexported    []*Unexported `protobuf:"bytes,6,rep,name=unexported,proto3" json:"unexported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -267,6 +289,221 @@ func (x *ArrivalList) GetGaps() []string {
 	return nil
 }
 
+func (x *ArrivalList) GetClients() []*Client {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *ArrivalList) GetClientRegions() []string {
+	if x != nil {
+		return x.ClientRegions
+	}
+	return nil
+}
+
+func (x *ArrivalList) GetUnexported() []*Unexported {
+	if x != nil {
+		return x.Unexported
+	}
+	return nil
+}
+
+// Client has the calls that a sidecar, a gateway or a gRPC client has reported to one service in one place. All its rates are zero
+// if it has called only before the window.
+type Client struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A SPIFFE ID. It is empty for a region that may not learn it.
+	Caller string `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	// The region that received the reports.
+	ClientRegion string `protobuf:"bytes,2,opt,name=client_region,json=clientRegion,proto3" json:"client_region,omitempty"`
+	Service      string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	Region       string `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
+	Cluster      string `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// Requests and open are reported with their zone, and outcomes without it. Those therefore have an entry of their own.
+	Zone string `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
+	// The requests a second, and the mean number of requests and TCP connections in progress.
+	Requests float64 `protobuf:"fixed64,7,opt,name=requests,proto3" json:"requests,omitempty"`
+	Open     float64 `protobuf:"fixed64,8,opt,name=open,proto3" json:"open,omitempty"`
+	// The requests and TCP connections a second that have ended in any way, and whether any succeeded.
+	Outcomes     float64 `protobuf:"fixed64,9,opt,name=outcomes,proto3" json:"outcomes,omitempty"`
+	HasSucceeded bool    `protobuf:"varint,10,opt,name=has_succeeded,json=hasSucceeded,proto3" json:"has_succeeded,omitempty"`
+	// Whether the caller has not paused for 10 s in the last minute.
+	IsSteady      bool `protobuf:"varint,11,opt,name=is_steady,json=isSteady,proto3" json:"is_steady,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Client) Reset() {
+	*x = Client{}
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Client) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Client) ProtoMessage() {}
+
+func (x *Client) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Client.ProtoReflect.Descriptor instead.
+func (*Client) Descriptor() ([]byte, []int) {
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Client) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+func (x *Client) GetClientRegion() string {
+	if x != nil {
+		return x.ClientRegion
+	}
+	return ""
+}
+
+func (x *Client) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Client) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Client) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Client) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *Client) GetRequests() float64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Client) GetOpen() float64 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *Client) GetOutcomes() float64 {
+	if x != nil {
+		return x.Outcomes
+	}
+	return 0
+}
+
+func (x *Client) GetHasSucceeded() bool {
+	if x != nil {
+		return x.HasSucceeded
+	}
+	return false
+}
+
+func (x *Client) GetIsSteady() bool {
+	if x != nil {
+		return x.IsSteady
+	}
+	return false
+}
+
+// Unexported is a Kubernetes Service that nothing protects, in a namespace that exports others.
+type Unexported struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// NAMESPACE/NAME.
+	Service       string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Region        string `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	Cluster       string `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Unexported) Reset() {
+	*x = Unexported{}
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Unexported) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Unexported) ProtoMessage() {}
+
+func (x *Unexported) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Unexported.ProtoReflect.Descriptor instead.
+func (*Unexported) Descriptor() ([]byte, []int) {
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Unexported) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Unexported) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Unexported) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
 // Endpoint is what a machine has seen of the connections to one of its endpoints.
 type Endpoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -303,7 +540,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[3]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +552,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[3]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +565,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{3}
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Endpoint) GetService() string {
@@ -462,7 +699,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[4]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -474,7 +711,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[4]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -487,7 +724,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{4}
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Caller) GetAddress() string {
@@ -567,15 +804,17 @@ type Load struct {
 	Region            string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	RequestsPerSecond float64                `protobuf:"fixed64,3,opt,name=requests_per_second,json=requestsPerSecond,proto3" json:"requests_per_second,omitempty"`
 	// The time since the query, and how far back it may look.
-	Age           *durationpb.Duration `protobuf:"bytes,4,opt,name=age,proto3" json:"age,omitempty"`
-	Window        *durationpb.Duration `protobuf:"bytes,5,opt,name=window,proto3" json:"window,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Age    *durationpb.Duration `protobuf:"bytes,4,opt,name=age,proto3" json:"age,omitempty"`
+	Window *durationpb.Duration `protobuf:"bytes,5,opt,name=window,proto3" json:"window,omitempty"`
+	// Whether any result was above 0. A query that is always 0 may count nothing.
+	HasSeenTraffic bool `protobuf:"varint,6,opt,name=has_seen_traffic,json=hasSeenTraffic,proto3" json:"has_seen_traffic,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[5]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -587,7 +826,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[5]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -600,7 +839,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{5}
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Load) GetService() string {
@@ -638,24 +877,56 @@ func (x *Load) GetWindow() *durationpb.Duration {
 	return nil
 }
 
+func (x *Load) GetHasSeenTraffic() bool {
+	if x != nil {
+		return x.HasSeenTraffic
+	}
+	return false
+}
+
 var File_federator_arrivals_v1_arrivals_proto protoreflect.FileDescriptor
 
 const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	"\n" +
-	"$federator/arrivals/v1/arrivals.proto\x12\x15federator.arrivals.v1\x1a\x1egoogle/protobuf/duration.proto\"\x83\x01\n" +
+	"$federator/arrivals/v1/arrivals.proto\x12\x15federator.arrivals.v1\x1a\x1egoogle/protobuf/duration.proto\"\xe6\x01\n" +
 	"\tSelection\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12%\n" +
 	"\x0eonly_withdrawn\x18\x03 \x01(\bR\ronlyWithdrawn\x12\x1d\n" +
 	"\n" +
-	"only_loads\x18\x04 \x01(\bR\tonlyLoads\"s\n" +
+	"only_loads\x18\x04 \x01(\bR\tonlyLoads\x12>\n" +
+	"\rclient_window\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\fclientWindow\x12!\n" +
+	"\fwith_history\x18\x06 \x01(\bR\vwithHistory\"s\n" +
 	"\x0eCollectRequest\x12>\n" +
 	"\tselection\x18\x01 \x01(\v2 .federator.arrivals.v1.SelectionR\tselection\x12!\n" +
-	"\fwhole_region\x18\x02 \x01(\bR\vwholeRegion\"\x93\x01\n" +
+	"\fwhole_region\x18\x02 \x01(\bR\vwholeRegion\"\xb6\x02\n" +
 	"\vArrivalList\x12=\n" +
 	"\tendpoints\x18\x01 \x03(\v2\x1f.federator.arrivals.v1.EndpointR\tendpoints\x121\n" +
 	"\x05loads\x18\x02 \x03(\v2\x1b.federator.arrivals.v1.LoadR\x05loads\x12\x12\n" +
-	"\x04gaps\x18\x03 \x03(\tR\x04gaps\"\x98\x04\n" +
+	"\x04gaps\x18\x03 \x03(\tR\x04gaps\x127\n" +
+	"\aclients\x18\x04 \x03(\v2\x1d.federator.arrivals.v1.ClientR\aclients\x12%\n" +
+	"\x0eclient_regions\x18\x05 \x03(\tR\rclientRegions\x12A\n" +
+	"\n" +
+	"unexported\x18\x06 \x03(\v2!.federator.arrivals.v1.UnexportedR\n" +
+	"unexported\"\xb3\x02\n" +
+	"\x06Client\x12\x16\n" +
+	"\x06caller\x18\x01 \x01(\tR\x06caller\x12#\n" +
+	"\rclient_region\x18\x02 \x01(\tR\fclientRegion\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x16\n" +
+	"\x06region\x18\x04 \x01(\tR\x06region\x12\x18\n" +
+	"\acluster\x18\x05 \x01(\tR\acluster\x12\x12\n" +
+	"\x04zone\x18\x06 \x01(\tR\x04zone\x12\x1a\n" +
+	"\brequests\x18\a \x01(\x01R\brequests\x12\x12\n" +
+	"\x04open\x18\b \x01(\x01R\x04open\x12\x1a\n" +
+	"\boutcomes\x18\t \x01(\x01R\boutcomes\x12#\n" +
+	"\rhas_succeeded\x18\n" +
+	" \x01(\bR\fhasSucceeded\x12\x1b\n" +
+	"\tis_steady\x18\v \x01(\bR\bisSteady\"X\n" +
+	"\n" +
+	"Unexported\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
+	"\acluster\x18\x03 \x01(\tR\acluster\"\x98\x04\n" +
 	"\bEndpoint\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -685,13 +956,14 @@ const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	"\x16connections_per_second\x18\b \x01(\x01R\x14connectionsPerSecond\x12\x14\n" +
 	"\x05stays\x18\t \x01(\tR\x05stays\x129\n" +
 	"\tleft_open\x18\n" +
-	" \x01(\x0e2\x1c.federator.arrivals.v1.DoubtR\bleftOpen\"\xc8\x01\n" +
+	" \x01(\x0e2\x1c.federator.arrivals.v1.DoubtR\bleftOpen\"\xf2\x01\n" +
 	"\x04Load\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12.\n" +
 	"\x13requests_per_second\x18\x03 \x01(\x01R\x11requestsPerSecond\x12+\n" +
 	"\x03age\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03age\x121\n" +
-	"\x06window\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06window*r\n" +
+	"\x06window\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12(\n" +
+	"\x10has_seen_traffic\x18\x06 \x01(\bR\x0ehasSeenTraffic*r\n" +
 	"\x05Doubt\x12\x15\n" +
 	"\x11DOUBT_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -716,41 +988,46 @@ func file_federator_arrivals_v1_arrivals_proto_rawDescGZIP() []byte {
 }
 
 var file_federator_arrivals_v1_arrivals_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_federator_arrivals_v1_arrivals_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_federator_arrivals_v1_arrivals_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_federator_arrivals_v1_arrivals_proto_goTypes = []any{
 	(Doubt)(0),                  // 0: federator.arrivals.v1.Doubt
 	(*Selection)(nil),           // 1: federator.arrivals.v1.Selection
 	(*CollectRequest)(nil),      // 2: federator.arrivals.v1.CollectRequest
 	(*ArrivalList)(nil),         // 3: federator.arrivals.v1.ArrivalList
-	(*Endpoint)(nil),            // 4: federator.arrivals.v1.Endpoint
-	(*Caller)(nil),              // 5: federator.arrivals.v1.Caller
-	(*Load)(nil),                // 6: federator.arrivals.v1.Load
-	(*durationpb.Duration)(nil), // 7: google.protobuf.Duration
+	(*Client)(nil),              // 4: federator.arrivals.v1.Client
+	(*Unexported)(nil),          // 5: federator.arrivals.v1.Unexported
+	(*Endpoint)(nil),            // 6: federator.arrivals.v1.Endpoint
+	(*Caller)(nil),              // 7: federator.arrivals.v1.Caller
+	(*Load)(nil),                // 8: federator.arrivals.v1.Load
+	(*durationpb.Duration)(nil), // 9: google.protobuf.Duration
 }
 var file_federator_arrivals_v1_arrivals_proto_depIdxs = []int32{
-	1,  // 0: federator.arrivals.v1.CollectRequest.selection:type_name -> federator.arrivals.v1.Selection
-	4,  // 1: federator.arrivals.v1.ArrivalList.endpoints:type_name -> federator.arrivals.v1.Endpoint
-	6,  // 2: federator.arrivals.v1.ArrivalList.loads:type_name -> federator.arrivals.v1.Load
-	7,  // 3: federator.arrivals.v1.Endpoint.age:type_name -> google.protobuf.Duration
-	5,  // 4: federator.arrivals.v1.Endpoint.callers:type_name -> federator.arrivals.v1.Caller
-	7,  // 5: federator.arrivals.v1.Endpoint.withdrawn:type_name -> google.protobuf.Duration
-	7,  // 6: federator.arrivals.v1.Endpoint.since_loss:type_name -> google.protobuf.Duration
-	7,  // 7: federator.arrivals.v1.Endpoint.watched:type_name -> google.protobuf.Duration
-	7,  // 8: federator.arrivals.v1.Caller.idle:type_name -> google.protobuf.Duration
-	7,  // 9: federator.arrivals.v1.Caller.pause:type_name -> google.protobuf.Duration
-	7,  // 10: federator.arrivals.v1.Caller.connection_age:type_name -> google.protobuf.Duration
-	0,  // 11: federator.arrivals.v1.Caller.left_open:type_name -> federator.arrivals.v1.Doubt
-	7,  // 12: federator.arrivals.v1.Load.age:type_name -> google.protobuf.Duration
-	7,  // 13: federator.arrivals.v1.Load.window:type_name -> google.protobuf.Duration
-	1,  // 14: federator.arrivals.v1.Arrivals.List:input_type -> federator.arrivals.v1.Selection
-	2,  // 15: federator.arrivals.v1.Arrivals.Collect:input_type -> federator.arrivals.v1.CollectRequest
-	3,  // 16: federator.arrivals.v1.Arrivals.List:output_type -> federator.arrivals.v1.ArrivalList
-	3,  // 17: federator.arrivals.v1.Arrivals.Collect:output_type -> federator.arrivals.v1.ArrivalList
-	16, // [16:18] is the sub-list for method output_type
-	14, // [14:16] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	9,  // 0: federator.arrivals.v1.Selection.client_window:type_name -> google.protobuf.Duration
+	1,  // 1: federator.arrivals.v1.CollectRequest.selection:type_name -> federator.arrivals.v1.Selection
+	6,  // 2: federator.arrivals.v1.ArrivalList.endpoints:type_name -> federator.arrivals.v1.Endpoint
+	8,  // 3: federator.arrivals.v1.ArrivalList.loads:type_name -> federator.arrivals.v1.Load
+	4,  // 4: federator.arrivals.v1.ArrivalList.clients:type_name -> federator.arrivals.v1.Client
+	5,  // 5: federator.arrivals.v1.ArrivalList.unexported:type_name -> federator.arrivals.v1.Unexported
+	9,  // 6: federator.arrivals.v1.Endpoint.age:type_name -> google.protobuf.Duration
+	7,  // 7: federator.arrivals.v1.Endpoint.callers:type_name -> federator.arrivals.v1.Caller
+	9,  // 8: federator.arrivals.v1.Endpoint.withdrawn:type_name -> google.protobuf.Duration
+	9,  // 9: federator.arrivals.v1.Endpoint.since_loss:type_name -> google.protobuf.Duration
+	9,  // 10: federator.arrivals.v1.Endpoint.watched:type_name -> google.protobuf.Duration
+	9,  // 11: federator.arrivals.v1.Caller.idle:type_name -> google.protobuf.Duration
+	9,  // 12: federator.arrivals.v1.Caller.pause:type_name -> google.protobuf.Duration
+	9,  // 13: federator.arrivals.v1.Caller.connection_age:type_name -> google.protobuf.Duration
+	0,  // 14: federator.arrivals.v1.Caller.left_open:type_name -> federator.arrivals.v1.Doubt
+	9,  // 15: federator.arrivals.v1.Load.age:type_name -> google.protobuf.Duration
+	9,  // 16: federator.arrivals.v1.Load.window:type_name -> google.protobuf.Duration
+	1,  // 17: federator.arrivals.v1.Arrivals.List:input_type -> federator.arrivals.v1.Selection
+	2,  // 18: federator.arrivals.v1.Arrivals.Collect:input_type -> federator.arrivals.v1.CollectRequest
+	3,  // 19: federator.arrivals.v1.Arrivals.List:output_type -> federator.arrivals.v1.ArrivalList
+	3,  // 20: federator.arrivals.v1.Arrivals.Collect:output_type -> federator.arrivals.v1.ArrivalList
+	19, // [19:21] is the sub-list for method output_type
+	17, // [17:19] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_federator_arrivals_v1_arrivals_proto_init() }
@@ -764,7 +1041,7 @@ func file_federator_arrivals_v1_arrivals_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_arrivals_v1_arrivals_proto_rawDesc), len(file_federator_arrivals_v1_arrivals_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

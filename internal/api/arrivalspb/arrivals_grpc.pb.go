@@ -27,7 +27,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Arrivals has the traffic that really reaches endpoints, as their machines and the load queries have measured it.
+// Arrivals has the traffic that really reaches endpoints, as their machines, their clients and the load queries have measured it.
 type ArrivalsClient interface {
 	// List returns that of all regions.
 	List(ctx context.Context, in *Selection, opts ...grpc.CallOption) (*ArrivalList, error)
@@ -67,7 +67,7 @@ func (c *arrivalsClient) Collect(ctx context.Context, in *CollectRequest, opts .
 // All implementations must embed UnimplementedArrivalsServer
 // for forward compatibility.
 //
-// Arrivals has the traffic that really reaches endpoints, as their machines and the load queries have measured it.
+// Arrivals has the traffic that really reaches endpoints, as their machines, their clients and the load queries have measured it.
 type ArrivalsServer interface {
 	// List returns that of all regions.
 	List(context.Context, *Selection) (*ArrivalList, error)

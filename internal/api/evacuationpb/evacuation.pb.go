@@ -109,6 +109,8 @@ type StartRequest struct {
 	CloseConnections bool `protobuf:"varint,8,opt,name=close_connections,json=closeConnections,proto3" json:"close_connections,omitempty"`
 	// How long after the ramp they also close those on which a call may be under way. Zero is never.
 	CloseAllAfter *durationpb.Duration `protobuf:"bytes,9,opt,name=close_all_after,json=closeAllAfter,proto3" json:"close_all_after,omitempty"`
+	// Only for Plan: the evacuation waits for it.
+	Hurry         bool `protobuf:"varint,10,opt,name=hurry,proto3" json:"hurry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -204,6 +206,13 @@ func (x *StartRequest) GetCloseAllAfter() *durationpb.Duration {
 		return x.CloseAllAfter
 	}
 	return nil
+}
+
+func (x *StartRequest) GetHurry() bool {
+	if x != nil {
+		return x.Hurry
+	}
+	return false
 }
 
 type PlanResponse struct {
@@ -688,7 +697,7 @@ const file_federator_evacuation_v1_evacuation_proto_rawDesc = "" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x18\n" +
 	"\acluster\x18\x03 \x01(\tR\acluster\x12\x18\n" +
-	"\aservice\x18\x04 \x01(\tR\aservice\"\x95\x03\n" +
+	"\aservice\x18\x04 \x01(\tR\aservice\"\xab\x03\n" +
 	"\fStartRequest\x124\n" +
 	"\x05scope\x18\x01 \x01(\v2\x1e.federator.evacuation.v1.ScopeR\x05scope\x12\x18\n" +
 	"\apercent\x18\x02 \x01(\rR\apercent\x125\n" +
@@ -698,7 +707,9 @@ const file_federator_evacuation_v1_evacuation_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05force\x18\a \x01(\bR\x05force\x12+\n" +
 	"\x11close_connections\x18\b \x01(\bR\x10closeConnections\x12A\n" +
-	"\x0fclose_all_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\rcloseAllAfter\"J\n" +
+	"\x0fclose_all_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\rcloseAllAfter\x12\x14\n" +
+	"\x05hurry\x18\n" +
+	" \x01(\bR\x05hurry\"J\n" +
 	"\fPlanResponse\x12\x12\n" +
 	"\x04plan\x18\x01 \x01(\fR\x04plan\x12&\n" +
 	"\x0fnot_followed_by\x18\x02 \x03(\tR\rnotFollowedBy\"H\n" +

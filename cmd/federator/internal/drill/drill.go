@@ -236,8 +236,15 @@ func printFindings(p *output.Printer, plan *drill.Plan) {
 	for _, f := range plan.Findings {
 		printFinding(p, strings.ToUpper(string(f.Severity)), f)
 	}
-	for _, text := range slices.Concat(plan.Unknown, plan.Untested) {
+	for _, text := range plan.Unknown {
 		p.Line("note: %s", text)
+	}
+	for _, text := range plan.Untested {
+		if plan.Kind == catalog.DrillFault { // only its start takes an alarm or a budget
+			p.Line("note: %s", text)
+		} else {
+			p.Line("cannot pass: %s", text)
+		}
 	}
 	switch unsafe := plan.Unsafe(); {
 	case len(unsafe) > 0:

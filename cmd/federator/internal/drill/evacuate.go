@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -24,11 +23,10 @@ import (
 	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pb"
-	"github.com/federator/federator/internal/lists"
 )
 
-// planTimeout is how long an evacuation waits for its plan, which it only prints.
-const planTimeout = time.Second
+// planTimeout is how long an evacuation waits for its plan. It is enough for the longest test request.
+const planTimeout = 7 * time.Second
 
 const closeConnectionsUsage = "make machines close kept connections between two calls; that ends an open transaction"
 
@@ -39,6 +37,8 @@ type evacuateFlags struct {
 	percent                    uint32
 	duration, ramp, returnTime time.Duration
 	stop, force, dryRun, yes   bool
+	wait                       bool
+	waitTimeout                time.Duration
 	closeConnections           bool
 	closeAllAfter              time.Duration
 	probing                    probe
@@ -53,24 +53,27 @@ func (a *app) evacuateCmd() *cobra.Command {
 		Long: `Stop sending the clients of all regions to a region, a zone, a cluster or one service there.
 An evacuation needs no vote, and you can start it from any working region. It is recorded in
 the audit trail, and ends automatically. Repeat the command to change or extend it.
-To weaken or end the evacuation of another operator, you must confirm that, or pass --yes.
+You must confirm, or pass --yes, to weaken or end the evacuation of another operator, or to
+move traffic to a standby that fails its test request.
 
 Without REGION, the command lists the evacuations, and who still calls their scopes.
 
 A service stays if the evacuation would violate a safety rule of its policy, unless you pass
---force. A service with no other endpoints always stays. If a service stays, the exit code
-is 3, and the evacuation is in effect for the others.`,
-		Example: `  federator evacuate us-west --for 10m --reason "power work"
+--force. A service with no other endpoints always stays. If a service stays, a standby fails,
+or another region cannot be reached, the exit code is 3, and the evacuation is in effect.`,
+		Example: `  federator evacuate us-west --for 10m --reason "power work" --wait
   federator evacuate us-west/a --for 2h --dry-run
   federator evacuate us-west --cluster west-2 --percent 25 --ramp 5m --return 10m --for 1h
   federator evacuate us-west --stop`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			noFlags := f == evacuateFlags{percent: 100}
+			noFlags := f == evacuateFlags{percent: 100, waitTimeout: defaultWaitTimeout}
 			switch {
 			case len(args) == 0 && !noFlags:
 				return usage.Errorf("REGION is missing: the region to evacuate or restore; see federator evacuate --help")
 			case len(args) == 0, args[0] == "list" && noFlags: // with a flag, "list" is a region
 				return a.WithConn(cmd.Context(), a.listEvacuations)
+			case f.wait && f.percent < 100:
+				return usage.Errorf("--wait cannot be combined with --percent, because some traffic would stay")
 			case !f.stop && f.duration == 0:
 				return usage.Errorf("--for is missing: pass a duration such as --for 10m, or pass --stop to end the evacuation")
 			}
@@ -84,11 +87,14 @@ is 3, and the evacuation is in effect for the others.`,
 			if err := a.confirmWeakening(cmd.Context(), scope, &f); err != nil {
 				return err
 			}
+			if !f.stop && !f.dryRun {
+				return a.startEvacuation(cmd.Context(), scope, &f)
+			}
 			return a.WithConn(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
 				if f.stop {
 					return a.stopEvacuation(ctx, conn, scope, f.returnTime)
 				}
-				return a.startEvacuation(ctx, conn, scope, &f)
+				return a.showDryRun(ctx, evacuationpb.NewEvacuationsClient(conn), f.request(scope), &f)
 			})
 		},
 	}
@@ -100,16 +106,19 @@ is 3, and the evacuation is in effect for the others.`,
 	flags.DurationVar(&f.ramp, "ramp", 0, "move the traffic away gradually, over this time")
 	flags.DurationVar(&f.returnTime, "return", 0, "move the traffic back gradually, over this time; also with --stop")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only show where the traffic would go; the exit code is 3 unless that plan passes")
-	flags.BoolVar(&f.yes, "yes", false, "weaken or end the evacuation of another operator without asking")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	flags.BoolVar(&f.wait, "wait", false, "return when nothing calls the scope any more; or name who does, with the exit code 3")
+	flags.DurationVar(&f.waitTimeout, "wait-timeout", defaultWaitTimeout, "how long --wait waits after the ramp")
 	flags.StringVar(&f.reason, "reason", "", "the reason, for the audit trail")
 	flags.BoolVar(&f.stop, "stop", false, "end the evacuation now")
 	flags.BoolVar(&f.force, "force", false, "ignore the policies' safety rules; recorded in the audit trail")
 	flags.BoolVar(&f.closeConnections, "close-connections", false, closeConnectionsUsage)
 	flags.DurationVar(&f.closeAllAfter, "close-all-after", 0, closeAllAfterUsage)
 	f.probing.add(cmd)
-	for _, name := range []string{"probe", "for", "force", "percent", "ramp", "dry-run", "close-connections", "close-all-after"} {
+	for _, name := range []string{"probe", "for", "force", "percent", "ramp", "dry-run", "wait", "close-connections", "close-all-after"} {
 		usage.Exclusive(cmd, name, "stop")
 	}
+	usage.Exclusive(cmd, "wait", "dry-run")
 	return cmd
 }
 
@@ -180,22 +189,23 @@ func (a *app) confirmWeakening(ctx context.Context, scope catalog.Scope, f *evac
 		other.GetMeta().GetActor(), evacuation.PercentOf(other), scope, output.Rounded(other.GetRemaining()), reason, question))
 }
 
-func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface, scope catalog.Scope, f *evacuateFlags) error {
-	client := evacuationpb.NewEvacuationsClient(conn)
-	request := f.request(scope)
-	if f.dryRun {
-		return a.showDryRun(ctx, client, request, f)
-	}
+func (a *app) startEvacuation(ctx context.Context, scope catalog.Scope, f *evacuateFlags) error {
 	if err := f.probing.refuse(scope); err != nil {
 		return err
 	}
-	var plan *drill.Plan
-	if !a.MachineReadable() {
-		planCtx, cancel := context.WithTimeout(ctx, planTimeout)
-		plan, _, _ = planEvacuation(planCtx, client, request) // a missing plan must not block an evacuation
-		cancel()
+	plan := a.planInHurry(ctx, f.request(scope))
+	failing := failingStandbys(plan)
+	if len(failing) > 0 {
+		question := strings.Join(failing, "\n") + "\nThe calls would fail there. Evacuate anyway?"
+		if err := a.Confirm(f.yes || f.force, question); err != nil {
+			return err
+		}
 	}
-	started, err := client.Start(ctx, request)
+	var started *pb.EvacuationInfo
+	err := a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		started, err = evacuationpb.NewEvacuationsClient(conn).Start(ctx, f.request(scope))
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -212,10 +222,47 @@ func (a *app) startEvacuation(ctx context.Context, conn grpc.ClientConnInterface
 		}
 		showStarted(p, started)
 	})
-	if err == nil && started.GetIgnored() != "" { // a script must not go on to switch the place off
-		return cli.ErrProblems
+	switch {
+	case err != nil:
+		return err
+	case len(failing) > 0 || started.GetIgnored() != "" || missesARegion(scope, started.GetNotFollowedBy()):
+		return cli.ErrProblems // a script must not go on to switch the place off
+	case f.wait:
+		return a.awaitEvacuation(ctx, scope, f.ramp, f.waitTimeout)
 	}
-	return err
+	return nil
+}
+
+// planInHurry returns nil if there is no plan, which must not block an evacuation.
+func (a *app) planInHurry(ctx context.Context, request *evacuationpb.StartRequest) (plan *drill.Plan) {
+	request.Hurry = true
+	_ = a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, planTimeout)
+		defer cancel()
+		plan, _, err = planEvacuation(ctx, evacuationpb.NewEvacuationsClient(conn), request)
+		return err
+	})
+	return plan
+}
+
+// failingStandbys describes those of a plan, which may be nil.
+func failingStandbys(plan *drill.Plan) (failing []string) {
+	if plan == nil {
+		return nil
+	}
+	for _, f := range plan.Findings {
+		if f.Code == drill.StandbyFails || f.Code == drill.OutsideStranded {
+			failing = append(failing, f.String())
+		}
+	}
+	return failing
+}
+
+// missesARegion reports whether clients outside the scope may not learn of an evacuation. Each entry begins with a region's name.
+func missesARegion(scope catalog.Scope, notFollowedBy []string) bool {
+	return slices.ContainsFunc(notFollowedBy, func(entry string) bool {
+		return scope != catalog.Scope{Region: scope.Region} || !strings.HasPrefix(entry, scope.Region+" ")
+	})
 }
 
 func planEvacuation(ctx context.Context, client evacuationpb.EvacuationsClient,
@@ -238,6 +285,11 @@ func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsCli
 	}
 	f.probing.amendPlan(plan)
 	unsafe := plan.Unsafe()
+	doubt := plan.Doubt()
+	if plan.Verdict == drill.PlanSafe && missesARegion(plan.Scope, response.GetNotFollowedBy()) {
+		plan.Verdict = drill.PlanUnknown
+		doubt = "the clients of a region might not follow"
+	}
 	if a.MachineReadable() {
 		err = a.PrintData(struct {
 			*drill.Plan
@@ -256,7 +308,7 @@ func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsCli
 			case plan.Verdict == drill.PlanSafe:
 				p.Line("PASSED: this was a dry run, and nothing has changed")
 			default:
-				p.Line("UNPROVEN: %s. This was a dry run, and nothing has changed", plan.Doubt())
+				p.Line("UNPROVEN: %s. This was a dry run, and nothing has changed", doubt)
 			}
 		})
 	}
@@ -293,148 +345,4 @@ func (a *app) stopEvacuation(ctx context.Context, conn grpc.ClientConnInterface,
 		done = output.Line("the traffic returns to %s within %s", scope, output.Duration(returnTime))
 	}
 	return a.Print(r, done)
-}
-
-func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface) error {
-	r, err := evacuationpb.NewEvacuationsClient(conn).List(ctx, &evacuationpb.ListRequest{})
-	if err != nil {
-		return err
-	}
-	return a.Print(r, func(p *output.Printer) {
-		all := slices.Concat(r.GetEvacuations(), r.GetScopedEvacuations())
-		showEvacuations(p, all, true)
-		if len(all) == 0 {
-			return
-		}
-		p.Gap()
-		notFollowedBy := lists.FlatMap(all, (*pb.EvacuationInfo).GetNotFollowedBy)
-		slices.Sort(notFollowedBy)
-		warnOfRegions(p, slices.Compact(notFollowedBy))
-		if missing := r.GetUnmeasuredRegions(); len(missing) > 0 {
-			p.Line("warning: the traffic from %s is not counted, because no reports arrive from there", strings.Join(missing, ", "))
-		}
-		for _, e := range all {
-			if e.GetCloseConnections() {
-				p.Line("machines close the kept connections of %s%s", evacuation.ScopeOf(e), closingDeadline(e))
-			}
-			for _, text := range e.GetStillCalling() {
-				p.Line("%s", text)
-			}
-			for _, text := range slices.Concat(e.GetAdvice(), e.GetUnmeasured()) {
-				p.Line("note: %s", text)
-			}
-		}
-		if slices.ContainsFunc(all, showsShare) {
-			p.Line("SHARE is the part of the answers that leads elsewhere.")
-		}
-		p.Line("REQ/S and OPEN are what still arrives; + means at least.")
-	})
-}
-
-func showStarted(p *output.Printer, e *pb.EvacuationInfo) {
-	ShowEvacuations(p, []*pb.EvacuationInfo{e})
-	p.Gap()
-	scope := evacuation.ScopeOf(e)
-	if e.GetIgnored() != "" {
-		p.Line("warning: some services still use %s, see IGNORED; --force overrides safety rules, but never removes a service's last endpoints", scope)
-	}
-	warnOfRegions(p, e.GetNotFollowedBy())
-	if e.GetCloseConnections() {
-		p.Line("machines will close its kept connections%s", closingDeadline(e))
-	}
-	noteWhatStays(p, scope)
-	p.Line("to see what still reaches it, run: federator evacuate")
-}
-
-func closingDeadline(e *pb.EvacuationInfo) string {
-	if e.GetCloseAllAfter() == nil {
-		return ""
-	}
-	return fmt.Sprintf(", and after %s even during a call", e.GetCloseAllAfter().AsDuration())
-}
-
-func warnOfRegions(p *output.Printer, notFollowedBy []string) {
-	for _, region := range notFollowedBy {
-		p.Line("warning: clients may not follow the evacuation in %s", region)
-	}
-}
-
-func noteWhatStays(p *output.Printer, scope catalog.Scope) {
-	stays := "kept connections that no machine is asked to close, and calls to a cluster's own Kubernetes Service"
-	if scope.Zone != "" && scope.Service == (catalog.ServiceName{}) {
-		stays += "; nor the public addresses of gateways, which have no zone"
-	}
-	p.Line("not moved: %s", stays)
-	p.Line("a kept name moves only in its full form; in the overflow form, its calls stay with the cluster's ready pods")
-}
-
-// ShowEvacuations prints a table of evacuations. It has the column for shares only if some row needs it.
-func ShowEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo) {
-	showEvacuations(p, evacuations, false)
-}
-
-func showEvacuations(p *output.Printer, evacuations []*pb.EvacuationInfo, hasTraffic bool) {
-	hasShares := slices.ContainsFunc(evacuations, showsShare)
-	row := func(scope, share, requests, open string, rest ...any) {
-		cells := []any{scope}
-		if hasShares {
-			cells = append(cells, share)
-		}
-		if hasTraffic {
-			cells = append(cells, requests, open)
-		}
-		p.Row(append(cells, rest...)...)
-	}
-	row("EVACUATED", "SHARE", "REQ/S", "OPEN", "STARTED", "UNTIL", "REMAINING", "BY", "REASON", "FORCED", "IGNORED")
-	for _, e := range evacuations {
-		by := e.GetMeta().GetActor()
-		if object := e.GetScope().GetKubernetesObject(); object != "" {
-			by = catalog.FromKubernetes + object
-		}
-		requests := formatTraffic(e.RequestsPerSecond)
-		if e.RequestsPerSecond != nil && len(e.GetUnmeasured()) > 0 {
-			requests += "+"
-		}
-		row(evacuation.ScopeOf(e).String(), movedLabel(e), requests, formatTraffic(e.Open),
-			output.Time(e.GetStarted()), output.Time(e.GetUntil()), output.Rounded(e.GetRemaining()), by,
-			output.Remark(e.GetReason()), output.Yes(e.GetForced()), output.Remark(e.GetIgnored()))
-	}
-}
-
-// showsShare reports whether an evacuation needs the column SHARE. That of a whole region moves everything at once.
-func showsShare(e *pb.EvacuationInfo) bool { return e.GetScope() != nil || e.GetMovesNothing() }
-
-// movedLabel says how much of the traffic has moved so far.
-func movedLabel(e *pb.EvacuationInfo) string {
-	switch {
-	case e.GetMovesNothing():
-		return "0%"
-	case e.GetIgnored() != "":
-		return shareLabel(e.GetScope()) + ", of some services"
-	}
-	return shareLabel(e.GetScope())
-}
-
-// shareLabel describes the share of a scope. s is nil if all traffic left a whole region at once.
-func shareLabel(s *pb.EvacuationScope) string {
-	switch {
-	case s == nil:
-		return "100%"
-	case s.GetPhase() == string(catalog.PhaseRamp):
-		return fmt.Sprintf("%.0f%% of %.0f%%", s.GetMovedPercent(), s.GetPercent())
-	case s.GetPhase() == string(catalog.PhaseReturn):
-		return fmt.Sprintf("%.0f%%, returning", s.GetMovedPercent())
-	}
-	return fmt.Sprintf("%.0f%%", s.GetMovedPercent())
-}
-
-// formatTraffic formats an amount of traffic without rounding a small amount down to 0.
-func formatTraffic(amount *float64) string {
-	switch {
-	case amount == nil:
-		return "unknown"
-	case *amount < 10 && *amount != math.Trunc(*amount):
-		return fmt.Sprintf("%.1f", max(*amount, 0.1))
-	}
-	return fmt.Sprintf("%.0f", *amount)
 }

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/failover/calljudge"
+	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/internal/api/pb"
 )
 
@@ -65,6 +67,7 @@ has failed or has proven nothing, and 1 if it was refused, stopped or interrupte
 			}); err != nil {
 				return err
 			}
+			a.warnIfItCannotPass(cmd.Context(), spec)
 			return a.reportStart(cmd.Context(), started, wait)
 		},
 	}
@@ -149,6 +152,18 @@ func (f *startFlags) callBudget(cmd *cobra.Command) (budget catalog.CallBudget, 
 		}
 	}
 	return budget, nil
+}
+
+// warnIfItCannotPass tells the operator at the start what the verdict would tell at the end. Without a plan it says nothing.
+func (a *app) warnIfItCannotPass(ctx context.Context, spec []byte) {
+	var plan drill.Plan
+	_ = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
+		r, err := agent.PlanDrill(ctx, &pb.PlanDrillRequest{Spec: spec})
+		return cmp.Or(err, json.Unmarshal(r.GetPlan(), &plan))
+	})
+	for _, text := range plan.Untested {
+		a.Progress("warning: the drill cannot pass: " + text)
+	}
 }
 
 // reportStart prints that a drill has started. With wait, it shows progress until the drill ends.

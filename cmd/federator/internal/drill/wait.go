@@ -21,8 +21,6 @@ const (
 	pollInterval = 500 * time.Millisecond
 	// unreachableTimeout is how long --wait tolerates an unreachable agent, which may be restarting.
 	unreachableTimeout = 30 * time.Second
-	// samplesTimeout is how long --wait waits after a drill for the regions' samples, besides the time in which they watch its calls.
-	samplesTimeout = 90 * time.Second
 )
 
 // follow implements --wait. It prints a drill's progress, and fails unless the drill passes.
@@ -82,8 +80,8 @@ func (a *app) awaitObjective(ctx context.Context, id string, progress *progressP
 				missing = append(missing, r.Region)
 			}
 		}
-		mayChange := report.Verdict == drill.Unproven && len(missing) > 0
-		if (err == nil && !mayChange) || time.Since(began) > watchAfter+samplesTimeout {
+		mayChange := report.Verdict == drill.Unproven && !report.Final && len(missing) > 0
+		if (err == nil && !mayChange) || time.Since(began) > watchAfter+drill.EvidenceWithin {
 			if err != nil {
 				return err
 			}

@@ -72,7 +72,7 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 	case len(list.GetEndpoints()) == 0:
 		p.Line("The callers are unknown, because no machine reports a matching endpoint. Only the commands run and register do.")
 	case len(calls) == 0:
-		p.Line("No client has called a matching endpoint of a machine in the last 15 minutes.")
+		p.Line("No client has called a matching endpoint of a machine in the last 6 hours.")
 	default:
 		p.Heading("SERVICE", "CALLER", "ENDPOINT", "REGION", "OPEN", "NEW/S", "BYTES/S", "LAST CALL", "NOTE")
 		for _, c := range calls {
@@ -90,6 +90,8 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 	for _, e := range list.GetEndpoints() {
 		if e.Blind != "" {
 			notes = append(notes, fmt.Sprintf("Some callers of %s at %s are unknown: %s.", e.Service, e.Id, e.Blind))
+		} else if e.SinceLoss != nil && e.SinceLoss.AsDuration() < 15*time.Minute {
+			notes = append(notes, fmt.Sprintf("Some callers of %s at %s are unknown, because it gets too many connections.", e.Service, e.Id))
 		} else if e.OmittedCallers > 0 {
 			notes = append(notes, fmt.Sprintf("%s at %s has %d more callers.", e.Service, e.Id, e.OmittedCallers))
 		}

@@ -1,0 +1,139 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/telemetry/arrivals"
+)
+
+// Look is what all sources say at one moment.
+type Look struct {
+	At         time.Time
+	Conditions *catalog.Conditions
+	arrivals.View
+}
+
+// Account is what a look says about one service, inside a scope and outside it.
+type Account struct {
+	Inside, Outside []Server
+	// Clients are the calls that sidecars, gateways and gRPC clients have reported, wherever they went.
+	Clients []*arrivalspb.Client
+	// OnlyReporting is true if the service requires mTLS, so that no other client can call it.
+	OnlyReporting bool
+	// Silent are the regions whose clients' reports are missing.
+	Silent []string
+	// HasQuery is true if the policy has a load query that can tell the scope from the rest of its region.
+	HasQuery bool
+	// Load is the result of that query in the scope, or nil. Elsewhere has an entry for each other region that runs the
+	// service, which is nil without a result.
+	Load      *arrivalspb.Load
+	Elsewhere map[string]*arrivalspb.Load
+}
+
+// Server is an endpoint that may get calls.
+type Server struct {
+	// Name is the endpoint's cluster and ID.
+	Name string
+	// Report is nil unless its machine reports the connections.
+	Report *arrivalspb.Endpoint
+	// IsDown is true if it fails its check, or is withdrawn by its source.
+	IsDown bool
+	IsPod  bool
+}
+
+// Flaw returns why the server's report does not have all its callers, or nil if it does.
+func (s Server) Flaw() *Limit {
+	switch r := s.Report; {
+	case r == nil && s.IsPod:
+		return &Limit{Code: UnseenPods}
+	case r == nil:
+		return &Limit{Code: Unseen}
+	case r.Blind != "" && !s.IsDown:
+		return &Limit{Code: Blind, Detail: r.Blind}
+	case r.Watched == nil:
+		return &Limit{Code: OldMachine}
+	case r.OmittedCallers > 0:
+		return &Limit{Code: TooManyCallers}
+	}
+	return nil
+}
+
+// Of returns the account of a service.
+func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
+	policy, _ := l.Conditions.Policy(s.Name)
+	a := Account{
+		Clients:       l.Clients(s.Name),
+		OnlyReporting: l.Conditions.RequiresMTLS(s),
+		Silent:        slices.DeleteFunc(l.Conditions.Regions(), l.HasClientsOf),
+		HasQuery:      policy.Capacity != nil && policy.Capacity.Load != nil && hasAllInRegion(scope, s),
+		Elsewhere:     map[string]*arrivalspb.Load{},
+	}
+	for _, b := range locality.AllBackends(s) {
+		if b.Set == nil {
+			continue
+		}
+		note := func(e *catalog.Endpoint, health catalog.Health) {
+			server := Server{
+				Name:   b.Set.Cluster + "/" + e.ID,
+				Report: l.Endpoint(b, e.ID),
+				IsDown: !health.Available(),
+				IsPod:  cmp.Or(e.Origin, b.Set.Source) == "kube",
+			}
+			switch {
+			case server.Report == nil && health == catalog.Unhealthy: // it serves nobody
+			case scope.Contains(b.Region, b.Set.Cluster, e.Zone):
+				a.Inside = append(a.Inside, server)
+			default:
+				a.Outside = append(a.Outside, server)
+			}
+		}
+		for i := range b.Set.Endpoints {
+			note(&b.Set.Endpoints[i], b.HealthOf(i))
+		}
+		for _, w := range b.Withheld {
+			note(w.Endpoint, w.Health)
+		}
+		if a.HasQuery && b.Region != scope.Region && len(b.Set.Endpoints) > 0 {
+			a.Elsewhere[b.Region] = l.View.Load(s.Name, b.Region)
+		}
+	}
+	if a.HasQuery {
+		a.Load = l.View.Load(s.Name, scope.Region)
+	}
+	return a
+}
+
+// hasAllInRegion reports whether a scope contains all endpoints that a service has in the scope's region.
+func hasAllInRegion(scope catalog.Scope, s *catalog.Service) bool {
+	for _, b := range locality.AllBackends(s) {
+		isOutside := func(e catalog.Endpoint) bool { return !scope.Contains(b.Region, b.Set.Cluster, e.Zone) }
+		if b.Set != nil && b.Region == scope.Region && slices.ContainsFunc(b.Set.Endpoints, isOutside) {
+			return false
+		}
+	}
+	return true
+}
+
+// Flaw returns why machines do not see all callers of some servers, or nil if they do.
+func Flaw(servers []Server) *Limit {
+	for _, s := range servers {
+		if flaw := s.Flaw(); flaw != nil {
+			return flaw
+		}
+	}
+	return nil
+}
+
+// Calls returns the callers that the machines of some servers have reported, the most recent first.
+func Calls(servers []Server) []arrivals.Call {
+	var reports []*arrivalspb.Endpoint
+	for _, s := range servers {
+		reports = append(reports, s.Report)
+	}
+	return arrivals.CallsOf(reports...)
+}
