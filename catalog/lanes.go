@@ -133,14 +133,16 @@ func (l *SetLanes) BalancingPorts(port uint16) (ports []uint16) {
 // Preference ranks endpoint i by how likely it is to serve. Of the endpoints behind a lane, a gateway uses those that rank highest.
 func (b *Backend) Preference(i int) int {
 	switch health := b.Health[i]; {
-	case health == Healthy || health == Unknown:
+	case health == Healthy || health == Unknown && !b.IsUnproven(i):
+		return 4
+	case health == Degraded || health == Unknown || b.IsPaused(i):
 		return 3
-	case health == Degraded:
-		return 2
-	case !b.Closed(i):
+	case b.Closed(i):
+		return 0
+	case b.IsUnreached(i):
 		return 1
 	}
-	return 0
+	return 2
 }
 
 // IndexLanes groups the open lanes by set.

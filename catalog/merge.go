@@ -222,20 +222,27 @@ func (c *Catalog) effectiveHealth(region string, set *EndpointSet) (out, reporte
 	out = make([]Health, len(set.Endpoints))
 	for i := range set.Endpoints {
 		e := &set.Endpoints[i]
-		h := e.Health
+		h, isResult := e.Health, false
 		// With a health check, the changes below are its results, which must not override Draining. Without one, they come from the source
 		// itself, and do override it.
 		if h != Draining || set.Check == nil {
 			if v, ok := committed[e.ID]; ok {
-				h = v
+				h, isResult = v, true
 			}
 			if v, ok := gossiped.lookup(set.Service, e.ID); ok {
-				h = v
+				h, isResult = v, true
 			}
 		}
 		out[i] = h
+		isPaused := h == Degraded && set.isServer(i)
+		if isPaused || h == Unknown && set.isServer(i) && (isResult && set.Check != nil || e.Origin != "") { // see doubt.go
+			out[i] = Unhealthy
+		}
 		if v, ok := probed[e.ID]; ok && h != Draining {
 			out[i] = v
+			if isPaused && v != Healthy { // this replica has confirmed the failure
+				h = Unhealthy
+			}
 		}
 		if out[i] == Unreached || out[i] == Unknown && set.isPod(i) {
 			out[i] = Unhealthy

@@ -351,10 +351,10 @@ func familyOf(a netip.Addr) uint16 {
 	return typeAAAA
 }
 
-// usable reports whether endpoint i of a backend is neither unhealthy nor draining.
+// usable reports whether endpoint i of a backend is neither draining nor confirmed to be unhealthy.
 func usable(b *catalog.Backend, i int) bool {
 	h := b.HealthOf(i)
-	return h != catalog.Unhealthy && h != catalog.Draining
+	return h != catalog.Unhealthy && h != catalog.Draining || b.IsPaused(i)
 }
 
 // finish appends OPT and fills in the header.

@@ -21,7 +21,8 @@
 //
 // Healthy endpoints get traffic, and degraded ones get what the healthy ones cannot carry. Unknown and
 // unhealthy endpoints get traffic only in panic mode, and draining ones only if no endpoint is available.
-// A pod that is not ready never does, and a headless service uses no endpoint that its source forbids
+// Paused and unproven ones count as healthy only if no endpoint is available (doubt.go).
+// A pod that is not ready never gets traffic, and a headless service uses no endpoint that its source forbids
 // ([catalog.Backend.Closed]). Endpoints that start or stop are not part of the total
 // ([catalog.Backend.Counts]), so they cause no spill-over.
 //

@@ -86,6 +86,8 @@ type Resolution struct {
 
 	in       Input
 	laneless []lanelessEndpoint
+	// trustsDoubted is true if endpoints count as healthy only because there are no others; see doubt.go.
+	trustsDoubted bool
 }
 
 // Version is one backend of a split. Its shares are in parts per million.

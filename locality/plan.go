@@ -50,8 +50,10 @@ type plan struct {
 	excludesOnPurpose bool
 	// panicVaries is true if panicBefore may be different for another client.
 	panicVaries bool
-	// checksWork and usesDraining are those of [setOptions].
-	checksWork, usesDraining bool
+	// These are those of [setOptions].
+	checksWork, usesDraining, trustsDoubted, usesUnreached bool
+	// serving is the result of [plan.servingRegions], or nil.
+	serving []string
 	// ignoresDetours is true for a plan whose result outlasts a detour.
 	ignoresDetours bool
 	// hasLastResort is true if any zone is one.
@@ -72,6 +74,8 @@ type setOptions struct {
 	checksWork bool
 	// usesDraining treats draining endpoints like those that fail their check. It is set if no endpoint is available.
 	usesDraining bool
+	// trustsDoubted and usesUnreached are set after [plan.needsDoubted] and [plan.needsUnreached].
+	trustsDoubted, usesUnreached bool
 	// mayUseLastKnown permits [plan.lastKnown].
 	mayUseLastKnown bool
 	demandPart      demandPart
@@ -93,6 +97,7 @@ func (p *plan) apply(o setOptions) {
 	p.rampSuffix, p.failing = o.rampSuffix, o.failing
 	p.demandPart = o.demandPart
 	p.checksWork, p.usesDraining = o.checksWork, o.usesDraining
+	p.trustsDoubted, p.usesUnreached = o.trustsDoubted, o.usesUnreached
 	if o.noPanic {
 		p.policy.PanicThresholdPercent = new(uint32(0))
 	}
@@ -181,6 +186,10 @@ func (p *plan) stateOf(b *catalog.Backend, i int) endpointState {
 	s := endpointState{health: b.HealthOf(i)}
 	switch {
 	case s.health.Available():
+	case isDoubted(b, i):
+		return p.doubtedState(b, i)
+	case b.IsUnreached(i) && !p.usesUnreached: // panic mode is for a check that may be wrong, and this one is not
+		s.closed = true
 	case s.health == catalog.Draining:
 		s.closed = !p.usesDraining || p.in.Service.Headless && b.Closed(i)
 		s.uncounted = s.closed

@@ -70,6 +70,7 @@ func Availability(in Input) map[catalog.Locality]uint32 {
 	defer p.release(p.borrow()) // uses pooled memory
 	p.drill = nil
 	p.ignoresDetours = true
+	p.trustsDoubted = true
 	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
 	p.gather()                                         // counts the endpoints of each zone
 	p.choose()                                         // applies the exclusions

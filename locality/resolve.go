@@ -22,6 +22,10 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	p.apply(options)
 	p.gather() // counts the endpoints of each region and zone
 	p.choose() // excludes those that must not serve, and finds the drill that applies
+	if p.needsDoubted() {
+		options.trustsDoubted = true
+		return resolveOnce(in, options)
+	}
 	if lastKnown, differs := p.lastKnown(options); differs {
 		options.mayUseLastKnown = false
 		in.Service = lastKnown
@@ -29,6 +33,10 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	}
 	if p.needsDraining() {
 		options.usesDraining = true
+		return resolveOnce(in, options)
+	}
+	if p.needsUnreached() {
+		options.usesUnreached = true
 		return resolveOnce(in, options)
 	}
 	threshold := p.settlePanic()
@@ -48,7 +56,7 @@ func resolveOnce(in Input, options setOptions) Resolution {
 	}
 	res := Resolution{
 		Service: p.in.Service.Name, Client: p.client, Policy: p.policyName, Drill: p.appliedDrill(),
-		Omitted: p.omitted, Ignored: p.ignored, in: p.in, laneless: p.laneless,
+		Omitted: p.omitted, Ignored: p.ignored, in: p.in, laneless: p.laneless, trustsDoubted: p.trustsDoubted,
 	}
 	p.describeLevels(&res, levels)
 	p.fill(&res)

@@ -131,18 +131,24 @@ func (o Omission) sameExclusion(other Omission) bool {
 
 // evaluateSafety evaluates the safety rules for the endpoints in in.Service.Backends.
 func evaluateSafety(in Input) Judgement {
-	choose := func(usesDraining bool) plan {
+	choose := func(options setOptions) plan {
 		p := newPlan(in)
-		p.usesDraining = usesDraining
+		p.apply(options)
 		p.ignoresDetours = true
 		p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
 		p.gather()                                         // counts the endpoints of each zone
 		p.choose()                                         // applies the exclusions
 		return p
 	}
-	p := choose(false)
+	p := choose(setOptions{})
+	if p.needsDoubted() {
+		p = choose(setOptions{trustsDoubted: true})
+	}
 	if p.needsDraining() {
-		p = choose(true)
+		p = choose(setOptions{trustsDoubted: p.trustsDoubted, usesDraining: true})
+	}
+	if p.needsUnreached() {
+		p = choose(setOptions{trustsDoubted: p.trustsDoubted, usesDraining: p.usesDraining, usesUnreached: true})
 	}
 	j := Judgement{Policy: p.policyName, Drill: p.appliedDrill(), Ignored: p.ignored}
 	if p.policy.Safety != nil {

@@ -181,7 +181,7 @@ func withoutEqualRegions(a, b []catalog.Backend) (_, _ []catalog.Backend) {
 // sameHealth compares two backends with the same set.
 func sameHealth(a, b *catalog.Backend) bool {
 	for i, h := range a.Health {
-		if h == catalog.Unhealthy && a.Counts(i) != b.Counts(i) {
+		if h == catalog.Unhealthy && (a.Counts(i) != b.Counts(i) || a.IsPaused(i) != b.IsPaused(i)) {
 			return false
 		}
 	}

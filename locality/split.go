@@ -194,7 +194,7 @@ func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, o
 	if s.checksWork(backends, options) {
 		options.checksWork = true
 		for _, b := range backends {
-			if b.res.Panic {
+			if b.res.ignoresChecks() {
 				resolve(b, b.Configured)
 			}
 		}
@@ -235,12 +235,12 @@ func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, o
 // checksWork reports whether a backend is in panic mode without need, because another one is ready and is not, or because all of
 // them together would not be.
 func (s *splitter) checksWork(backends []*backend, options setOptions) bool {
-	if !slices.ContainsFunc(backends, func(b *backend) bool { return b.res.Panic }) {
+	if !slices.ContainsFunc(backends, func(b *backend) bool { return b.res.ignoresChecks() }) {
 		return false
 	}
 	var clusters []catalog.Backend
 	for _, b := range backends {
-		if b.res.ready() && !b.res.Panic {
+		if b.res.ready() && !b.res.ignoresChecks() {
 			return true
 		}
 		if b.weight > 0 {
@@ -249,8 +249,11 @@ func (s *splitter) checksWork(backends []*backend, options setOptions) bool {
 	}
 	together := backends[0].in
 	together.Service = withBackends(together.Service, clusters)
-	return !resolveSet(together, options).Panic
+	return !new(resolveSet(together, options)).ignoresChecks()
 }
+
+// ignoresChecks reports whether traffic goes to endpoints that do not pass their check.
+func (r *Resolution) ignoresChecks() bool { return r.Panic || r.trustsDoubted }
 
 // stable returns the backend that keeps its share when an exclusion would leave it no endpoint. It is the first backend of a
 // rollout, or else the parent itself, or else the heaviest backend. The result is nil if no backend has weight.

@@ -160,7 +160,7 @@ func healthByZone(s *catalog.Service, clientRegion string) map[catalog.Locality]
 			at := catalog.Locality{Region: b.Region, Zone: b.Set.Endpoints[i].Zone}
 			h := zones[at]
 			h.exists = true
-			h.available = h.available || health.Available()
+			h.available = h.available || health.Available() || b.IsPaused(i) // only a confirmed failure starts a hold
 			h.unhealthy = h.unhealthy || health == catalog.Unhealthy && b.Counts(i)
 			h.hasPods = h.hasPods || b.IsPod(i)
 			zones[at] = h

@@ -182,3 +182,15 @@ func TestObserverRecordsAZoneWhoseEndpointsAreRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestObserverRecordsNoPause(t *testing.T) {
+	o, cond := newObserver(catalog.FailureRecord{}), seenFromWest(catalog.Reachable, catalog.Reachable)
+	paused := inEastA(catalog.Degraded)
+	paused.Backends[0].Set.Source = catalog.SourceFile
+	paused.Backends[0] = paused.Backends[0].Probed([]catalog.Health{catalog.Unhealthy}) // as a catalog shows it
+	o.observeService(inEastA(catalog.Healthy), cond, minute(0))
+	o.observeService(paused, cond, minute(1))
+	if got := o.record().Failures; len(got) > 0 {
+		t.Errorf("one refusal has started a hold: %v", got)
+	}
+}
