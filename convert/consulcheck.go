@@ -122,6 +122,13 @@ func (r *consulReader) readCheck(o, definition *value, in *instance) *instanceCh
 	c.Interval, c.Timeout = interval.String(), timeout.String()
 	c.HealthyThreshold = r.boundedNumber(setting("successbeforepassing"), "threshold", maxThreshold)
 	c.UnhealthyThreshold = r.boundedNumber(setting("failuresbeforecritical"), "threshold", maxThreshold)
+	if c.UnhealthyThreshold == 2 {
+		r.remark(setting("failuresbeforecritical"), "unlike in Consul, one refused connection already pauses an endpoint while others "+
+			"can serve: set unhealthyThreshold to 3 to prevent that")
+	}
+	if c.HealthyThreshold > 1 {
+		r.remark(setting("successbeforepassing"), "unlike in Consul, one success is enough for a new endpoint, and after a pause")
+	}
 	if after := definition.peek("deregistercriticalserviceafter"); after != nil && after.scalar == "0s" {
 		after.take()
 	}
