@@ -3,6 +3,7 @@ package diagnose
 import (
 	"encoding/json"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -68,6 +69,19 @@ func withStoredPauses(name, writer string, last time.Time) func(*View) {
 
 var cartUp, cartDown = serviceWithAddresses("cart", catalog.Healthy), serviceWithAddresses("cart", catalog.Unhealthy)
 
+var oneOfFive = serviceWithAddresses("cart", append(slices.Repeat([]catalog.Health{catalog.Unhealthy}, 4), catalog.Healthy)...)
+
+func withService(s *catalog.Service) func(*View) {
+	return func(v *View) { v.Services = []*catalog.Service{s} }
+}
+
+func listedWithoutCheck(states ...catalog.Health) *catalog.Service {
+	s := serviceWithAddresses("cart", states...)
+	s.Backends[0].Set.Source = catalog.SourceFile
+	s.Backends[0].Set.Ports = []catalog.Port{{Protocol: catalog.TCP, Number: 80}}
+	return s
+}
+
 var _ = registerCases([]problemCase{{
 	name: "one endpoint fails its check",
 	setup: func(v *View) {
@@ -75,6 +89,26 @@ var _ = registerCases([]problemCase{{
 	},
 	want:     []finding{{Severity: "info", Code: "endpoint-unhealthy", Subject: "service shop/cart"}},
 	wantText: "1 of its 2 endpoints: 10.0.0.2 in cluster us-west-0 is unhealthy",
+}, {
+	name:     "one endpoint of five gets all traffic",
+	setup:    withService(oneOfFive),
+	want:     []finding{{Severity: "warning", Code: "endpoint-unhealthy", Subject: "service shop/cart"}},
+	wantText: "only 1 of 5",
+}, {
+	name: "only the primary passes its check",
+	setup: both(withService(oneOfFive), func(v *View) {
+		v.Conditions.Policies = map[string]catalog.Policy{"shop/cart": {PanicThresholdPercent: new(uint32(0))}}
+	}),
+	want: []finding{{Severity: "info", Code: "endpoint-unhealthy", Subject: "service shop/cart"}},
+}, {
+	name:     "a listed server has never answered",
+	setup:    withService(listedWithoutCheck(catalog.Healthy, catalog.Unknown)),
+	want:     []finding{{Severity: "warning", Code: "endpoint-unproven", Subject: "service shop/cart"}},
+	wantText: "10.0.0.2 in cluster us-west-0",
+}, {
+	name:  "no listed server has ever answered",
+	setup: withService(listedWithoutCheck(catalog.Unknown)),
+	want:  []finding{{Severity: "info", Code: "endpoint-unproven", Subject: "service shop/cart"}},
 }, {
 	name: "one endpoint fails its requests",
 	setup: func(v *View) {

@@ -168,12 +168,14 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 				Action: "ignore this if it is scaled to zero; otherwise add endpoints, or stop exporting the service from that cluster"})
 		}
 	}
+	unproven := unprovenEndpoints(s)
+	out = append(out, unproven...)
 	switch {
 	case total == counts[catalog.Draining]: // draining endpoints stop on purpose
 	case counts[catalog.Healthy]+counts[catalog.Degraded] > 0:
 		out = slices.Concat(out, v.checkUnavailableRegions(s, checkErrors), v.unhealthyEndpoints(s, checkErrors))
 	case counts[catalog.Unknown]+counts[catalog.Draining] == total:
-		return out, true
+		return out, unproven == nil
 	default:
 		out = append(out, feature.Problem{Severity: severe, Code: codeNoHealthyEndpoint, Subject: "service " + s.Name.String(),
 			Affects:  feature.OfService(s.Name),
@@ -190,6 +192,8 @@ func lastResortOf(s *catalog.Service) string {
 	for _, b := range s.Backends {
 		for i, h := range b.Health {
 			switch {
+			case b.IsUnproven(i):
+				return "clients are sent to those that no replica reaches"
 			case !b.IsPod(i) || !b.Closed(i):
 				return "clients are sent to those that fail their check (panic mode), unless the policy disables that"
 			case h == catalog.Draining && !s.Headless:
@@ -204,8 +208,8 @@ func lastResortOf(s *catalog.Service) string {
 func unavailableRegions(s *catalog.Service) []string {
 	serves := map[string]bool{}
 	for _, b := range s.Backends {
-		for _, h := range b.Health {
-			if h != catalog.Draining {
+		for i, h := range b.Health {
+			if h != catalog.Draining && !b.IsUnproven(i) {
 				serves[b.Region] = serves[b.Region] || !isUnavailable(h)
 			}
 		}

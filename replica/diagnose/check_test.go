@@ -652,8 +652,10 @@ func serviceCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "no-healthy-endpoint", Subject: "service shop/checkout"}},
 		wantText: "clients get no endpoint; their pods are not ready",
 	}, {
-		name:     "health is not decided yet",
-		setup:    put(serviceOf("checkout", catalog.Unknown)),
+		name: "health is not decided yet",
+		setup: both(put(serviceOf("checkout", catalog.Unknown)), func(v *View) {
+			v.Services[0].Backends[0].Set.Check = &catalog.Check{}
+		}),
 		want:     []finding{{Severity: "warning", Code: "health-unknown", Subject: "service shop/checkout"}},
 		wantText: "none of 1",
 	}, {

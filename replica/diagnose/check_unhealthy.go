@@ -11,9 +11,41 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-// The severity is info, so that check still exits with 0: endpoints are routinely unhealthy while their pods start.
-var codeEndpointUnhealthy = problem.Declare("endpoint-unhealthy", problem.Info, "Some endpoints are not healthy",
-	"Some endpoints of a service are unhealthy or degraded, and others serve.")
+var (
+	// The severity is usually info, so that check still exits with 0: endpoints are routinely unhealthy while their pods start.
+	codeEndpointUnhealthy = problem.Declare("endpoint-unhealthy", problem.Warning|problem.Info, "Some endpoints are not healthy",
+		"Some endpoints of a service are unhealthy or degraded. It is a warning if fewer than half serve.")
+	codeEndpointUnproven = problem.Declare("endpoint-unproven", problem.Warning|problem.Info, "Listed endpoints do not answer",
+		"No replica reaches an endpoint that has no [health check](objects.md#health-checks).")
+)
+
+// unprovenEndpoints names the listed endpoints that may be dead, or behind a firewall.
+func unprovenEndpoints(s *catalog.Service) []feature.Problem {
+	var unproven []string
+	severity := info // if all are unproven, they all get traffic, as is right behind a firewall
+	for _, b := range s.Backends {
+		for i := range b.Health {
+			if b.IsUnproven(i) {
+				unproven = append(unproven, fmt.Sprintf("%s in cluster %s", b.Set.Endpoints[i].Address, b.Set.Cluster))
+			} else {
+				severity = warning
+			}
+		}
+	}
+	if len(unproven) == 0 {
+		return nil
+	}
+	return []feature.Problem{{
+		Severity: severity,
+		Code:     codeEndpointUnproven,
+		Subject:  "service " + s.Name.String(),
+		Affects:  feature.OfService(s.Name),
+		Expected: "listed endpoints that answer the replicas",
+		Found:    "no replica reaches " + brief.List(unproven, feature.MaxListed) + "; such an endpoint is only a last resort, and its failure would go unnoticed",
+		Action: "start the server, let the replicas through its firewall, or leave its network out of defaultCheckNetworks; " +
+			"see all endpoints: federator endpoints " + s.Name.String(),
+	}}
+}
 
 // unhealthyEndpoints reports single failing endpoints. It skips regions that are unreachable or fail as a whole.
 func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) []feature.Problem {
@@ -23,12 +55,17 @@ func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[cat
 	}
 	var failing []string
 	var lastError string
-	total := 0
+	total, serving, lost := 0, 0, 0
 	deadRegions := unavailableRegions(s)
 	for _, b := range s.Backends {
 		for i, h := range b.Health {
 			if h != catalog.Draining {
 				total++
+			}
+			if h.Available() {
+				serving++
+			} else if h == catalog.Unhealthy && b.Counts(i) && !b.IsPaused(i) && !v.isUnreachable(b.Region) {
+				lost++
 			}
 			if fails(h) && !v.isUnreachable(b.Region) && !slices.Contains(deadRegions, b.Region) {
 				failing = append(failing, fmt.Sprintf("%s in cluster %s is %s", b.Set.Endpoints[i].Address, b.Set.Cluster, h))
@@ -40,11 +77,18 @@ func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[cat
 		return nil
 	}
 	found := fmt.Sprintf("it is degraded by %d of its %d endpoints: %s", len(failing), total, brief.List(failing, feature.MaxListed))
+	severity := info
+	policy, _ := v.Conditions.Policy(s.Name)
+	hasStandbys := policy.PanicThresholdPercent != nil && *policy.PanicThresholdPercent == 0 // they fail their check on purpose
+	if lost > serving && !hasStandbys {
+		severity = warning
+		found += fmt.Sprintf("; only %d of %d get all traffic", serving, serving+lost)
+	}
 	if lastError != "" { // last in the text, because only one replica knows it and merging keeps the longer text
 		found += "; the health check last failed at " + lastError
 	}
 	return []feature.Problem{{
-		Severity: info,
+		Severity: severity,
 		Code:     codeEndpointUnhealthy,
 		Subject:  "service " + s.Name.String(),
 		Affects:  feature.OfService(s.Name),

@@ -154,6 +154,10 @@ func (s *healthSources) reason(b *catalog.Backend, i int, decidedBy string) stri
 	switch source := setmerge.SourceOf(b.Set, e); {
 	case b.Health[i] == catalog.Draining && source == setmerge.Kube: // the last pods of a cluster, on a dead node
 		return s.checkErrors[e.ID]
+	case b.IsUnproven(i):
+		return "no replica reaches it, so it is only a last resort"
+	case b.IsPaused(i):
+		return "it has refused a connection, and is paused until the next probe"
 	case b.Health[i] != catalog.Unhealthy && b.Health[i] != catalog.Degraded:
 		return ""
 	case decidedBy == "probe":
@@ -173,8 +177,8 @@ func (s *healthSources) reason(b *catalog.Backend, i int, decidedBy string) stri
 func (s *healthSources) endpoint(b catalog.Backend, i int) *pb.EndpointInfo {
 	e := &b.Set.Endpoints[i]
 	published := b.Health[i]
-	if published == catalog.Unhealthy && !b.Counts(i) { // a pod that is starting or stopping
-		published = catalog.Unknown
+	if published == catalog.Unhealthy && (!b.Counts(i) || b.IsPaused(i) || b.IsUnreached(i)) { // these are published as other values
+		published = b.Reported(i)
 	}
 	out := &pb.EndpointInfo{
 		Id: e.ID, Address: e.Address.String(), Region: b.Region, Zone: e.Zone, Cluster: b.Set.Cluster,
