@@ -151,9 +151,10 @@ const (
 )
 
 // HasDefaultCheck reports whether the set's own endpoints are listed without a health check. Its cluster then tries their first
-// TCP port, and believes the result once it has been a success.
+// TCP port, or else their first UDP port, and believes the result once it has been a success.
 func (s *EndpointSet) HasDefaultCheck() bool {
-	return s.Check == nil && (s.Source == SourceFile || s.Source == SourceAPI) && s.HasTCPPort()
+	canProbe := func(p Port) bool { return p.Protocol == TCP || p.Protocol == UDP }
+	return s.Check == nil && (s.Source == SourceFile || s.Source == SourceAPI) && slices.ContainsFunc(s.Ports, canProbe)
 }
 
 // HasTCPPort reports whether a connection can probe the set's endpoints.
@@ -183,6 +184,9 @@ func (b *Backend) Closed(i int) bool {
 		return !effective.Available() && fromSource != Healthy
 	case b.Set.Check != nil || b.Set.HasDefaultCheck(): // b.Health includes the results of health checks
 		fromSource = b.Set.Endpoints[i].Health
+	}
+	if b.Set.Endpoints[i].Origin != "" && fromSource == Unknown { // a machine's program that accepts no connection
+		fromSource = Unhealthy
 	}
 	return effective.closed() && fromSource.closed()
 }

@@ -30,7 +30,7 @@ type Config struct {
 	Zone string `json:"zone,omitempty"`
 	// Services is the path of a services file, which is watched for changes; empty for none.
 	Services string `json:"services,omitempty"`
-	// DefaultCheckNetworks are the networks in which a listed endpoint without a health check gets a TCP check, and in which
+	// DefaultCheckNetworks are the networks in which a listed endpoint without a health check gets a default one, and in which
 	// the nodes of a Kubernetes cluster are probed. An empty list turns both off. Default: all, or those in the environment variable
 	// FEDERATOR_DEFAULT_CHECK_NETWORKS, separated by commas.
 	DefaultCheckNetworks []netip.Prefix `json:"defaultCheckNetworks,omitzero"`

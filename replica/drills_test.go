@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,6 +44,11 @@ func checkedServices(t *testbed, l net.Listener) string {
 
 func newThreeRegions(t *testbed) threeRegions {
 	t.Helper()
+	for _, address := range []string{"127.0.0.11", "127.0.0.31"} {
+		l := must.Get(t.network.Host(netip.MustParseAddr(address)).Listen("tcp", address+":80"))
+		t.Cleanup(func() { _ = l.Close() })
+		serve(l)
+	}
 	fed := threeRegions{west: startFirstReplica(t, "us-west", "a", writeServices(t, "127.0.0.11"))}
 	fed.workload = t.listen(freeAddress(t))
 	serve(fed.workload)

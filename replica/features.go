@@ -62,6 +62,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		connprobe.Feature(r.members, r.peers, r.cfg.Zone),
 		selfcheck.PauseFeature(&r.running, r.info.Replica, r.region, r.log),
 		r.settings.Feature(),
+		r.publisher.Feature(),
 		(&checkerrors.Service{Sources: checkErrors, Exchange: r.exchange}).Feature(),
 		{Snapshot: func() feature.Snapshot { return r.overloadedParts() }},
 		r.demand.Feature(),

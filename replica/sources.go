@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/publiczone"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/federation/publisher"
 	"github.com/federator/federator/federation/reachability"
 	"github.com/federator/federator/federation/state"
@@ -66,6 +67,8 @@ func (r *sources) openPublisher() error {
 		Log:            r.log,
 
 		DefaultCheckNetworks: r.cfg.DefaultCheckNetworks,
+		AskOthers:            publisher.AskCluster(r.exchange),
+		AllKnowDoubts:        func() bool { return r.members.MayUse(raftprotocol.SignedVersions, r.region.About().Protocol) },
 	}
 	if r.cfg.Services != "" {
 		r.services = file.New(r.cfg.Services, r.info.Replica.Cluster, r.log)
@@ -107,6 +110,8 @@ func (r *sources) openLeases(c *publisher.Config, checkOnce checkFunc) error {
 		Raft:      r.region,
 		TTL:       time.Duration(*r.cfg.DNS.TTL),
 		Log:       r.log,
+
+		AllKnowDoubts: func() bool { return r.publisher.TellsDoubts() },
 	})
 	c.Machines = r.leases
 	c.MergeKubernetes = r.cfg.Kubernetes.MergeWithServicesFile

@@ -60,6 +60,7 @@ const (
 	KeptConnections = 22
 	// SignedVersions added the signature of each version of an object, the expiry of tombstones, unconfirmed objects of old backups,
 	// and the history of applied services. A region uses it as soon as every replica of the federation supports it.
+	// Health owners wait for the same, before they publish the results that catalog/doubt.go lists.
 	SignedVersions = 23
 	// Draining added closeAllAfter.
 	Draining = 24

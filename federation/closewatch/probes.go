@@ -24,13 +24,13 @@ type probes struct {
 	region  string
 	running *sync.WaitGroup
 	results chan result
-	// targets are the latest samples that have accepted a connection, the oldest first. One may be there several times. The silence
-	// or the refusal of any other endpoint may be a firewall's.
+	// targets are the latest samples that have a proof, the oldest first. One may be there several times.
 	targets []*target
 }
 
 type target struct {
 	probe.Target
+	proof probe.Proof
 	// service is the name under which it was last used, and used is when.
 	service catalog.ServiceName
 	used    time.Time
@@ -142,14 +142,15 @@ func (p *probes) probe(ctx context.Context, t *target) {
 
 // note records a result, and reports whether a proven target has refused.
 func (p *probes) note(r result) (refused bool) {
-	switch isProven := slices.Contains(p.targets, r.target); {
-	case r.err == nil && !isProven:
+	wasProven := r.target.proof.Holds()
+	switch {
+	case !r.target.proof.Note(r.err): // after a fault on this machine, it is sampled and proven again
+		p.targets = slices.DeleteFunc(p.targets, func(t *target) bool { return t == r.target })
+	case !wasProven:
 		p.keep(r.target)
 	case errors.Is(r.err, syscall.ECONNREFUSED):
 		r.target.refused = r.began
-		return isProven
-	case probe.IsInconclusive(r.err): // the fault is on this machine, so the target must be proven again
-		p.targets = slices.DeleteFunc(p.targets, func(t *target) bool { return t == r.target })
+		return true
 	}
 	return false
 }

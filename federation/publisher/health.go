@@ -124,9 +124,11 @@ func (p *Publisher) emitKnownHealth(in scope) {
 			id := b.Set.Endpoints[i].ID
 			key := probe.Key{Set: b.Set.SetKey, Endpoint: id}
 			h, probed := prober.Health(key)
+			hasResult := probed && (h != catalog.Unknown || prober.IsSettled(key))
+			h, canTell := p.encode(b.Set, h)
 			switch {
-			case !probed || h == catalog.Unknown: // the prober has no result
-			case h == b.Health[i] || b.Health[i] == catalog.Draining: // the catalog agrees, or a probe must not override it
+			case !hasResult || !canTell:
+			case h == b.Reported(i) || b.Health[i] == catalog.Draining: // the catalog agrees, or a probe must not override it
 			case !prober.IsSettled(key), h == catalog.Healthy && p.formerOwnerFailed(key):
 				// The catalog has a result of a former owner that this replica's probes have not contradicted. To assert the
 				// prober's older health could bring a failed endpoint back. If later probes do contradict it, verify corrects it.
@@ -139,6 +141,32 @@ func (p *Publisher) emitKnownHealth(in scope) {
 		}
 	}
 	p.emit(changes)
+}
+
+// encode returns the value that stands for the health in a [probe.Flip], as package catalog lists them. Release 0.8.0 would take a pause or
+// an unknown health for something else. While it is in use, ok is false for an endpoint that has never answered. set may be nil.
+func (p *Publisher) encode(set *catalog.EndpointSet, h catalog.Health) (_ catalog.Health, ok bool) {
+	switch tellsDoubts := p.TellsDoubts(); {
+	case h == catalog.Unreached && tellsDoubts && set != nil && set.Check != nil:
+		return catalog.Unknown, true
+	case h == catalog.Unreached, h == catalog.Degraded && !tellsDoubts:
+		return catalog.Unhealthy, true
+	default:
+		return h, h != catalog.Unknown || tellsDoubts
+	}
+}
+
+// TellsDoubts returns the latest result of [Config.AllKnowDoubts]. Only an owner keeps it current.
+func (p *Publisher) TellsDoubts() bool { return p.tellsDoubts.Load() }
+
+// followReleases publishes the results again when an upgrade has changed their encoding.
+func (p *Publisher) followReleases() {
+	if _, owner := p.ownership(); !owner || p.AllKnowDoubts == nil {
+		return
+	}
+	if now := p.AllKnowDoubts(); p.tellsDoubts.Swap(now) != now {
+		p.emitKnownHealth(everything())
+	}
 }
 
 // emitSourceHealth is emitKnownHealth for the sources that can be read now.
@@ -248,6 +276,6 @@ func (p *Publisher) formerOwnerFailed(key probe.Key) bool {
 	owned, _ := p.ownership()
 	return slices.ContainsFunc(p.Catalog.PendingHealth(p.Self.Cluster), func(c catalog.HealthChange) bool {
 		isFormer := c.Version.Term < owned.term && c.Version.Term%termStep == 0
-		return isFormer && c.Service == key.Set.Service && c.Endpoint == key.Endpoint && c.Health == catalog.Unhealthy
+		return isFormer && c.Service == key.Set.Service && c.Endpoint == key.Endpoint && c.Health != catalog.Healthy
 	})
 }

@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/defaultcheckpb"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/probe"
@@ -60,6 +62,7 @@ type Publisher struct {
 	Config
 	prober        *probe.Prober
 	defaultProber *probe.Prober // see defaultcheck.go
+	defaultChecks *defaultChecker
 	wake          chan struct{}
 
 	// Only [Publisher.Run] uses this group of fields.
@@ -72,7 +75,8 @@ type Publisher struct {
 	// because a write that is computed from that copy could bring back removed endpoints.
 	mayBeStale bool
 
-	filling atomic.Bool // see [Publisher.IsFilling]
+	filling     atomic.Bool // see [Publisher.IsFilling]
+	tellsDoubts atomic.Bool // the last result of [Config.AllKnowDoubts]
 
 	mu         sync.Mutex
 	owned      ownership // the current owner, which may be another replica
@@ -98,6 +102,10 @@ type Config struct {
 	Machines source.Source
 	// DefaultCheckNetworks are those in which a listed endpoint without a health check gets the default one.
 	DefaultCheckNetworks []netip.Prefix
+	// AskOthers has the cluster's other replicas repeat a default check; see [AskCluster]. The opinion of one that does not answer is nil.
+	AskOthers func(context.Context, *defaultcheckpb.RepeatRequest) []*defaultcheckpb.Opinion
+	// AllKnowDoubts reports whether all replicas of the federation can read what [Publisher.encode] publishes. nil stands for true.
+	AllKnowDoubts func() bool
 	// MergeKubernetes lets a Kubernetes export add its endpoints to the file's service of the same name.
 	MergeKubernetes bool
 	// Alive reports whether another replica in the region is alive, HaveLeader whether Raft can move the lease.
@@ -115,13 +123,17 @@ type Config struct {
 func New(c Config, probeOnce func(context.Context, probe.Target) error, metrics prometheus.Registerer) *Publisher {
 	p := &Publisher{Config: c, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}, shrunk: formerSizes{}}
 	p.mayBeStale = c.CatchUp != nil
+	p.tellsDoubts.Store(c.AllKnowDoubts == nil)
 	flip := func(f probe.Flip) {
-		p.emit([]catalog.HealthChange{{Service: f.Set.Service, Endpoint: f.Endpoint, Health: f.Health}})
+		if h, ok := p.encode(p.set(f.Set.Service), f.Health); ok {
+			p.emit([]catalog.HealthChange{{Service: f.Set.Service, Endpoint: f.Endpoint, Health: h}})
+		}
 	}
 	probeOnce = p.unlessCutOff(probeOnce)
 	random := func() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
 	p.prober = probe.New(probe.Options{Once: probeOnce, Flip: flip, Rand: random(), Log: p.Log, Metrics: metrics})
-	p.defaultProber = probe.New(probe.Options{Once: pacedDefaultCheck(probeOnce), Lenient: true, Flip: flip, Rand: random(), Log: p.Log})
+	p.defaultChecks = &defaultChecker{Publisher: p, once: probeOnce, pace: rate.NewLimiter(defaultChecksPerSecond, defaultChecksPerSecond)}
+	p.defaultProber = probe.New(probe.Options{Once: p.defaultChecks.check, QuietStart: true, Flip: flip, Rand: random(), Log: p.Log})
 	return p
 }
 
@@ -139,6 +151,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 	}
 	wg.Go(func() { _ = p.prober.Run(ctx) })
 	wg.Go(func() { _ = p.defaultProber.Run(ctx) })
+	wg.Go(func() { p.defaultChecks.prove(ctx) })
 	wg.Go(func() { p.sendPendingResync(ctx) })
 	watch := p.Catalog.Watch()
 	defer watch.Close()
@@ -158,11 +171,13 @@ func (p *Publisher) Run(ctx context.Context) error {
 		case <-ownerDue:
 			ownerDue = wait.NextPoll(ctx, ownershipEvery)
 			if p.updateOwner() {
+				p.followReleases()
 				p.followMachines(ctx)
 				p.compare(ctx, everything())
 			}
 		case <-foldDue:
 			foldDue = wait.NextPoll(ctx, foldEvery)
+			p.followReleases()
 			p.fold(ctx)      // writes the gossiped health changes to Raft
 			p.reconcile(ctx) // retry the writes that have failed
 		case <-verifyDue:

@@ -29,9 +29,9 @@ func (p *Publisher) retarget(in scope) {
 				}
 			}
 			for i := range b.Set.Endpoints {
-				publishedHealth[probe.Key{Set: b.Set.SetKey, Endpoint: b.Set.Endpoints[i].ID}] = b.Health[i]
+				publishedHealth[probe.Key{Set: b.Set.SetKey, Endpoint: b.Set.Endpoints[i].ID}] = proberHealth(&b, i)
 			}
-		} else if b.Set.HasDefaultCheck() {
+		} else {
 			checked, unchecked := p.defaultTargets(&b)
 			defaultTargets, restored = append(defaultTargets, checked...), append(restored, unchecked...)
 		}
@@ -49,6 +49,17 @@ func (p *Publisher) retarget(in scope) {
 		p.defaultProber.Update(stale, defaultTargets, func(k probe.Key) catalog.Health { return p.Catalog.HealthResult(k.Set, k.Endpoint) })
 	}
 	p.emit(restored)
+}
+
+// proberHealth returns the health of endpoint i as a prober expresses it.
+func proberHealth(b *catalog.Backend, i int) catalog.Health {
+	switch {
+	case b.IsPaused(i):
+		return catalog.Degraded
+	case b.IsUnreached(i):
+		return catalog.Unreached
+	}
+	return b.Health[i]
 }
 
 // HasProbed reports whether the results of the cluster's health checks are current. After a start they are as old as the last

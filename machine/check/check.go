@@ -4,6 +4,7 @@ package check
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -91,10 +92,12 @@ func (e Environment) New(c definition.Check, endpoint netip.Addr) Check {
 
 // Result is the combined state of an endpoint's checks.
 type Result struct {
-	// Health is unknown until every check has a result.
+	// Health is unknown until every check has a result. It is degraded during the pause after a refusal; see [probe.FoldError].
 	Health catalog.Health
 	// Reason names a check that fails, and says why.
 	Reason string
+	// Refused is true if its connection was refused.
+	Refused bool
 }
 
 // Run runs the checks until ctx ends, and reports each change of their combined health. Calls of report do not overlap.
@@ -126,11 +129,11 @@ func Run(ctx context.Context, checks []Check, report func(Result)) {
 func combine(results []Result) Result {
 	all := Result{Health: catalog.Healthy}
 	for _, r := range results {
-		switch r.Health {
-		case catalog.Unhealthy:
+		switch {
+		case r.Health == catalog.Unhealthy:
 			return r
-		case catalog.Unknown:
-			all.Health = catalog.Unknown
+		case r.Health != catalog.Healthy && all.Health != catalog.Unknown:
+			all = r
 		}
 	}
 	return all
@@ -152,8 +155,9 @@ func (c Check) run(ctx context.Context, report func(Result)) {
 			state, passed = probe.State{}, true
 		}
 		changed := false
+		refused := errors.Is(err, syscall.ECONNREFUSED)
 		if !probe.IsInconclusive(err) {
-			state, changed = probe.FoldError(state, err, &c.Timing)
+			state, changed = probe.FoldError(state, err, &c.Timing, time.Now())
 		}
 		latest := fmt.Sprintf("%s: %v", c.Name, err)
 		switch {
@@ -165,13 +169,13 @@ func (c Check) run(ctx context.Context, report func(Result)) {
 			reason = latest
 			reported = time.Now()
 			pause = wait.Backoff(pause, firstReasonPause, maxReasonPause)
-			report(Result{Health: catalog.Unhealthy, Reason: reason})
+			report(Result{Health: state.Health, Reason: reason, Refused: refused})
 		}
 		interval := c.Timing.Interval
 		if c.Eager && !passed {
 			interval = min(interval, startInterval)
 		}
-		if !wait.For(ctx, interval) {
+		if now := time.Now(); !wait.For(ctx, state.NextProbe(&c.Timing, now, now.Add(interval)).Sub(now)) {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -152,4 +153,25 @@ func TestACommandIsNamedByItsProgramOnly(t *testing.T) {
 			t.Errorf("%s: expected %q, found %q", line, want, got)
 		}
 	}
+}
+
+func TestARefusalPausesUntilItIsConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		timing := catalog.Check{Interval: 2 * time.Second, HealthyThreshold: 2, UnhealthyThreshold: 2}
+		c := Check{Name: "tcp", Timing: timing, Once: func(context.Context) error {
+			if now := time.Since(start); now == 2*time.Second || now >= 4*time.Second {
+				return syscall.ECONNREFUSED
+			}
+			return nil
+		}}
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		var got []string
+		Run(ctx, []Check{c}, func(r Result) { got = append(got, fmt.Sprint(time.Since(start), " ", r.Health, " ", r.Refused)) })
+		want := []string{"0s healthy false", "2s degraded true", "2.25s healthy false", "4.25s degraded true", "6.25s unhealthy true"}
+		if !slices.Equal(got, want) {
+			t.Errorf("expected %q, found %q", want, got)
+		}
+	})
 }

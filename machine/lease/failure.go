@@ -20,6 +20,8 @@ type Failure struct {
 	Registered bool `json:"registered,omitempty"`
 	// NotAllowed is true if the machine gives up, because its token does not allow the endpoint.
 	NotAllowed bool `json:"notAllowed,omitempty"`
+	// Refused is true if the program refuses the connections of its check.
+	Refused bool `json:"refused,omitempty"`
 }
 
 // ValidateFailures checks those of one update.

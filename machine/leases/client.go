@@ -192,6 +192,10 @@ func (t *table) register(c *client, now time.Time) {
 	before := c.refused
 	c.refused = nil
 	for _, r := range c.update.Registrations {
+		refuses := func(f lease.Failure) bool { return f.Refused && f.Service == r.Service }
+		if r.Health == catalog.Unhealthy && slices.ContainsFunc(c.update.Failures, refuses) && t.allKnowDoubts != nil && t.allKnowDoubts() {
+			r.Health = catalog.Unknown // see [catalog.Backend.IsUnreached]
+		}
 		refusal := t.claim(c, r, now)
 		if refusal == nil {
 			continue

@@ -55,6 +55,8 @@ type Config struct {
 	Probe   func(context.Context, probe.Target) error
 	// Raft stores which services have lost their last endpoint. It may be nil.
 	Raft feature.Raft
+	// AllKnowDoubts reports whether every replica can read that an endpoint accepts no connections. It may be nil.
+	AllKnowDoubts func() bool
 	// Crashed is told of each endpoint that ends without a clean stop. It must not block, and may be nil.
 	Crashed func(set catalog.SetKey, id string, address netip.Addr)
 	// TTL is that of the replica's DNS answers.
@@ -181,6 +183,7 @@ func (k *Keeper) open() *table {
 	}
 	t := newTable(k.Self.Cluster, published, k.Log, &k.counts)
 	t.crashed = k.Crashed
+	t.allKnowDoubts = k.AllKnowDoubts
 	t.mayGrow = func(isNewService bool) error {
 		growth := limits.Size{Endpoints: 1}
 		if isNewService {
@@ -269,14 +272,14 @@ func (k *Keeper) complete(ctx context.Context, t *table) {
 
 func (k *Keeper) newProber(t *table) *probe.Prober {
 	return probe.New(probe.Options{
-		Once:    k.Probe,
-		Lenient: true,
-		Log:     k.Log,
-		Rand:    rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		Once:       k.Probe,
+		QuietStart: true,
+		Log:        k.Log,
+		Rand:       rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		Flip: func(f probe.Flip) {
 			endpoint, _ := netip.ParseAddrPort(f.Endpoint) // table.probes wrote it
 			key := lease.Key{Service: f.Set.Service, Endpoint: endpoint}
-			k.changeAndWake(func(now time.Time) { t.probed(key, f.Health == catalog.Healthy, now) })
+			k.changeAndWake(func(now time.Time) { t.probed(key, f.Err, now) })
 		},
 	})
 }

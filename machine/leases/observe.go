@@ -120,7 +120,7 @@ func (t *table) adopt(s *service, endpoint netip.AddrPort, b catalog.Backend, i 
 		Zone:    published.Zone,
 		Weight:  published.Weight,
 		Sidecar: published.Sidecar,
-		Health:  b.Health[i],
+		Health:  b.Reported(i),
 	}
 	for j, p := range r.Ports {
 		r.Ports[j].Number = published.PortNumber(p)
@@ -136,7 +136,7 @@ func (t *table) adopt(s *service, endpoint netip.AddrPort, b catalog.Backend, i 
 
 func (e *entry) isPublishedAs(b catalog.Backend, i int) bool {
 	published := &b.Set.Endpoints[i]
-	if published.Origin != e.origin || b.Health[i] != e.health() {
+	if published.Origin != e.origin || b.Reported(i) != e.health() {
 		return false
 	}
 	matched, err := setmerge.MatchPorts(b.Set.Ports, e.Ports)

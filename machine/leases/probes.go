@@ -51,6 +51,7 @@ func (t *table) probes() (stop []probe.Key, start []probe.Target, known map[prob
 			check.Interval = doubtInterval
 		case !e.provingSince.IsZero():
 			known[key] = catalog.Unknown
+			check.HealthyThreshold = 1
 		default:
 			continue
 		}
@@ -71,13 +72,12 @@ func (t *table) reprobe(e *entry) {
 }
 
 // probed records that the probes of an endpoint have begun to fail, or to pass.
-func (t *table) probed(k lease.Key, passes bool, now time.Time) {
+func (t *table) probed(k lease.Key, err error, now time.Time) {
 	switch e := t.find(k); {
 	case e == nil || e.ended:
 	case e.isHeld() || e.isDoubted:
-		t.setFailing(e, !passes, now)
-	case passes:
-		e.isProven = true
+		t.setFailing(e, err != nil, now)
+	case e.proof.Note(err):
 		t.endProof(e)
 	}
 }
@@ -91,7 +91,7 @@ func (t *table) endProof(e *entry) {
 func (t *table) doubt(c *client) {
 	c.wasOverdue = true
 	for _, e := range c.leases() {
-		if e.isProven && !e.isDoubted {
+		if e.proof.Holds() && !e.isDoubted {
 			e.isDoubted = true
 			t.reprobe(e)
 		}

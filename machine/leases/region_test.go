@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -127,7 +128,11 @@ func (r *region) pass(d time.Duration) {
 		r.paused = 0
 		for key := range r.probing {
 			endpoint := netip.MustParseAddrPort(key.Endpoint)
-			r.table.probed(lease.Key{Service: key.Set.Service, Endpoint: endpoint}, !r.dead[endpoint.Addr()], r.now)
+			var err error
+			if r.dead[endpoint.Addr()] {
+				err = syscall.ECONNREFUSED
+			}
+			r.table.probed(lease.Key{Service: key.Set.Service, Endpoint: endpoint}, err, r.now)
 		}
 		r.settle()
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/machine/lease"
+	"github.com/federator/federator/source/probe"
 	"github.com/federator/federator/source/setmerge"
 )
 
@@ -17,11 +18,12 @@ type table struct {
 	published func(catalog.ServiceName) (catalog.Backend, bool)
 	// mayGrow returns an error if the federation has no room for a further endpoint.
 	mayGrow func(isNewService bool) error
-	// crashed is [Config.Crashed].
-	crashed    func(catalog.SetKey, string, netip.Addr)
-	turnedAway map[netip.Addr]TurnedAway
-	log        *slog.Logger
-	counts     *counts
+	// allKnowDoubts and crashed are those of [Config].
+	allKnowDoubts func() bool
+	crashed       func(catalog.SetKey, string, netip.Addr)
+	turnedAway    map[netip.Addr]TurnedAway
+	log           *slog.Logger
+	counts        *counts
 
 	clients   map[*client]struct{}
 	processes map[process]*client
@@ -108,9 +110,9 @@ type entry struct {
 	client *client
 	// heldSince and failingSince are zero unless the lease is held, and its probes fail.
 	heldSince, failingSince time.Time
-	// provingSince is zero unless the endpoint is new, and is probed. isProven is true once it has answered.
+	// provingSince is zero unless the endpoint is new, and is probed.
 	provingSince time.Time
-	isProven     bool
+	proof        probe.Proof
 	// isDoubted is true if it is proven, and its client is overdue.
 	isDoubted bool
 	ended     bool

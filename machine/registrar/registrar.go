@@ -277,7 +277,9 @@ func (r *Registrar) send() (status Status) {
 			})
 		}
 		if e.result.Health != catalog.Healthy {
-			failures = append(failures, lease.Failure{Service: e.Name, Reason: cmp.Or(e.result.Reason, "no result yet"), Registered: e.passed})
+			failures = append(failures, lease.Failure{
+				Service: e.Name, Reason: cmp.Or(e.result.Reason, "no result yet"), Registered: e.passed, Refused: e.result.Refused,
+			})
 		}
 	}
 	for _, s := range r.services {

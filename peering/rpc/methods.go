@@ -7,6 +7,7 @@ import (
 	"github.com/federator/federator/internal/api/authoritypb"
 	"github.com/federator/federator/internal/api/checkerrorspb"
 	"github.com/federator/federator/internal/api/connprobepb"
+	"github.com/federator/federator/internal/api/defaultcheckpb"
 	"github.com/federator/federator/internal/api/demandpb"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/keysetspb"
@@ -114,6 +115,8 @@ var methods = map[string]need{
 	settingspb.Settings_Forwarding_FullMethodName: viewer,
 
 	checkerrorspb.CheckErrors_List_FullMethodName: replica,
+
+	defaultcheckpb.DefaultCheck_Repeat_FullMethodName: sibling,
 
 	demandpb.Demand_GetMeasured_FullMethodName:  sibling,
 	demandpb.Demand_GetPublished_FullMethodName: replica,

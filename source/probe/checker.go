@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc"
@@ -40,6 +41,9 @@ type Checker struct {
 // ctx's error, which says nothing about the endpoint. Nor does an error for which
 // [IsInconclusive] is true. Pauses of this process extend the timeout.
 func (c *Checker) Once(ctx context.Context, t Target) error {
+	if t.IsUDP {
+		return c.udp(ctx, t)
+	}
 	probe, cancel := wait.WithRunningTimeout(ctx, t.Check.Timeout, fmt.Errorf("no answer in %v", t.Check.Timeout))
 	defer cancel()
 	var dialErr atomic.Pointer[error] // gRPC keeps only the text of a dial error
@@ -51,7 +55,14 @@ func (c *Checker) Once(ctx context.Context, t Target) error {
 			ctx, cancel = wait.WithRunningTimeout(ctx, t.ConnectTimeout, fmt.Errorf("no answer in %v", t.ConnectTimeout))
 			defer cancel()
 		}
+		wasRejected := func() bool { return false }
+		if t.isDefault {
+			ctx = context.WithValue(ctx, rejectionKey{}, &wasRejected)
+		}
 		conn, err := dial(ctx, network, address)
+		if wasRejected() && errors.Is(err, syscall.ECONNREFUSED) {
+			err = fmt.Errorf("%w: %w", ErrRejected, err)
+		}
 		if err != nil {
 			dialErr.Store(new(cmp.Or(context.Cause(ctx), err)))
 			return nil, *dialErr.Load()
@@ -103,6 +114,13 @@ func IsInconclusive(err error) bool { return interfaces.IsLocalError(err) }
 
 // halfOpenKey marks the context of a connection that only tests whether a port is open; see [PrepareSocket].
 type halfOpenKey struct{}
+
+// ErrRejected marks a refusal by an ICMP error. A host refuses a connection to a closed TCP port with a reset instead.
+var ErrRejected = errors.New("a firewall rejects the connection")
+
+// rejectionKey is the key of a *func() bool in the context of a connection. [PrepareSocket] may replace the function by one that
+// reports whether the socket got an ICMP error. It must be called once, after the dial.
+type rejectionKey struct{}
 
 func (c *Checker) tcp(ctx context.Context, t Target) error {
 	config, err := tlsConfig(&t)

@@ -2,7 +2,7 @@
 //
 // A [Prober] runs the checks of the endpoints for which a replica is the health owner. It spreads
 // many first probes over one interval, adds 10 % jitter, and limits the probes in flight. An
-// endpoint never has two probes at once. The pure function [Fold] applies the thresholds. Each
+// endpoint never has two probes at once. The pure function [FoldError] applies the thresholds. Each
 // health change is reported to a callback at once.
 //
 // An endpoint is healthy under these conditions:
@@ -18,7 +18,7 @@
 // A probe that fails for a reason on this machine has no result; see [IsInconclusive]. A probe
 // connects only to the endpoint's address, and never uses a proxy or a DNS name.
 //
-// [Round] makes the probes of a caller that judges many targets together.
+// [Round] makes the probes of a caller that judges many targets together, and a [Proof] says whether their failures count.
 //
 // The package uses package time, so tests can run under testing/synctest.
 package probe

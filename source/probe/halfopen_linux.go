@@ -23,6 +23,23 @@ func PrepareSocket(ctx context.Context, network, address string, socket syscall.
 		err = cmp.Or(
 			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0),
 			unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}))
+		if wasRejected, ok := ctx.Value(rejectionKey{}).(*func() bool); ok {
+			(*wasRejected)() // releases the socket of an earlier attempt
+			*wasRejected = watchForICMP(fd)
+		}
 	})
 	return cmp.Or(closed, err)
+}
+
+// watchForICMP keeps a copy of the descriptor, because a failed dial closes the socket, whose error queue has the ICMP error.
+func watchForICMP(fd uintptr) func() bool {
+	copied, err := unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0)
+	return func() bool {
+		if err != nil {
+			return false
+		}
+		defer unix.Close(copied)
+		_, _, _, _, err := unix.Recvmsg(copied, make([]byte, 1), nil, unix.MSG_ERRQUEUE|unix.MSG_DONTWAIT)
+		return err == nil
+	}
 }

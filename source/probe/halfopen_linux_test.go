@@ -1,9 +1,16 @@
 package probe
 
 import (
+	"errors"
 	"net"
+	"net/netip"
+	"os/exec"
+	"runtime"
+	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/test/support/must"
@@ -38,5 +45,21 @@ func TestTCPCheckNeverReachesTheProgram(t *testing.T) {
 	must.OK(t, listener.Close())
 	if NewChecker().Once(t.Context(), target) == nil {
 		t.Error("the check of a closed port passed")
+	}
+}
+
+func TestDefaultCheckTellsAFirewallFromAClosedPort(t *testing.T) {
+	runtime.LockOSThread() // the thread gets a network namespace of its own, and ends with the test
+	if _, err := exec.LookPath("nft"); err != nil || unix.Unshare(unix.CLONE_NEWNET) != nil {
+		t.Skip("this requires root and nft")
+	}
+	must.OK(t, exec.Command("ip", "link", "set", "lo", "up").Run())
+	must.OK(t, exec.Command("nft", "table inet t { chain c { type filter hook input priority 0; tcp dport 81 reject; }; }").Run())
+	for port, wantRejected := range map[uint16]bool{80: false, 81: true} {
+		set := &catalog.EndpointSet{Ports: []catalog.Port{{Protocol: catalog.TCP, Number: port}}}
+		err := NewChecker().Once(t.Context(), DefaultTarget(set, &catalog.Endpoint{Address: netip.MustParseAddr("127.0.0.1")}))
+		if !errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, ErrRejected) != wantRejected {
+			t.Errorf("port %d: got %v, want a refusal, by a firewall: %v", port, err, wantRejected)
+		}
 	}
 }

@@ -91,6 +91,7 @@ func (p *Prober) hurry(t *probed) {
 	defer p.mu.Unlock()
 	if now := time.Now(); !t.dead && !t.due.IsZero() && now.Sub(t.hurried) >= t.Check.Interval {
 		t.due, t.hurried = now, now
+		t.isEarly = true
 		heap.Fix(&p.queue, t.index)
 		wait.Wake(p.wake)
 	}

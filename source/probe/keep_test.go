@@ -46,7 +46,7 @@ func TestProgramThatEndsIsFoundBeforeTheNextCheck(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- p.Run(ctx) }()
-		for _, want := range []catalog.Health{catalog.Healthy, catalog.Unhealthy} {
+		for _, want := range []catalog.Health{catalog.Healthy, catalog.Degraded} {
 			select {
 			case got := <-flips:
 				if got.Health != want {

@@ -55,7 +55,7 @@ func TestALocalErrorKeepsTheLastHealth(t *testing.T) {
 		}
 		errno.Store(uintptr(syscall.ECONNREFUSED))
 		time.Sleep(5 * time.Second)
-		if health, _ := p.Health(all[0].Key); health != catalog.Unhealthy {
+		if health, _ := p.Health(all[0].Key); health != catalog.Unreached {
 			t.Errorf("the endpoint is %s after it refused connections", health)
 		}
 		cancel()

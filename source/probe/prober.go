@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -20,9 +21,10 @@ import (
 // Flip is a change of one endpoint's health.
 type Flip struct {
 	Key
+	// Health is [catalog.Degraded] for a pause, and [catalog.Unreached] for an unhealthy endpoint that accepts no connection.
 	Health catalog.Health
-	// Reason says why an endpoint is unhealthy; empty for a healthy one.
-	Reason string
+	// Err is the result of the probe that has caused the change.
+	Err error
 }
 
 // Options are what a [Prober] needs.
@@ -31,8 +33,8 @@ type Options struct {
 	Once func(context.Context, Target) error
 	// Flip is called for every health change, from one goroutine. No probe starts while it runs.
 	Flip func(Flip)
-	// Lenient ignores the failures of a target whose health is unknown, which may only be out of this machine's reach.
-	Lenient bool
+	// QuietStart logs the first result of a target at the debug level.
+	QuietStart bool
 	// Concurrency limits the probes in flight; 0 means 256.
 	Concurrency int
 	// Rand provides the start offsets and the jitter.
@@ -66,6 +68,9 @@ type probed struct {
 	index   int       // in the queue
 	dead    bool
 	hurried time.Time // when a closed connection last made a probe due
+	isEarly bool      // that probe has no result yet
+	// isUnreached is true if the latest failure got no connection.
+	isUnreached bool
 	// hasResult is false while State is only the health that the target was started with.
 	hasResult bool
 	// These say whether a connection may stay open; see keep.go.
@@ -128,7 +133,17 @@ func (p *Prober) start(t Target, known func(Key) catalog.Health, now time.Time) 
 	if !p.atOnce.AllowN(now, 1) {
 		spread = time.Duration(p.opt.Rand.Int64N(int64(max(t.Check.Interval, 1))))
 	}
-	return &probed{Target: t, State: initialState(t.Key, known), due: now.Add(spread)}
+	next := &probed{Target: t, due: now.Add(spread)}
+	if known != nil {
+		switch h := known(t.Key); h {
+		case catalog.Healthy, catalog.Unhealthy:
+			next.Health = h
+		case catalog.Unreached:
+			next.Health = catalog.Unhealthy
+			next.isUnreached = true
+		}
+	}
+	return next
 }
 
 func (p *Prober) remove(key Key) {
@@ -143,18 +158,15 @@ func (p *Prober) remove(key Key) {
 	delete(p.targets, key)
 }
 
-func initialState(key Key, known func(Key) catalog.Health) State {
-	if known == nil {
-		return State{}
+// health returns the value for [Flip.Health].
+func (t *probed) health() catalog.Health {
+	if t.Health == catalog.Unhealthy && t.isUnreached {
+		return catalog.Unreached
 	}
-	switch h := known(key); h {
-	case catalog.Healthy, catalog.Unhealthy:
-		return State{Health: h}
-	}
-	return State{}
+	return t.Health
 }
 
-// Health returns what the Prober knows of an endpoint, and whether it probes it.
+// Health returns what the Prober knows of an endpoint, as in a [Flip], and whether it probes it.
 func (p *Prober) Health(key Key) (catalog.Health, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -162,7 +174,7 @@ func (p *Prober) Health(key Key) (catalog.Health, bool) {
 	if t == nil {
 		return catalog.Unknown, false
 	}
-	return t.Health, true
+	return t.health(), true
 }
 
 // IsSettled reports whether the latest probe of an endpoint agrees with its health. That is not so before the first probe,
@@ -249,7 +261,7 @@ func (p *Prober) fold(ctx context.Context, r result) {
 		})
 	}
 	level := slog.LevelInfo
-	if p.opt.Lenient && r.target.Health == catalog.Unknown { // clients see no change
+	if p.opt.QuietStart && r.target.Health == catalog.Unknown {
 		level = slog.LevelDebug
 	}
 	flip, ok := p.advance(r)
@@ -257,7 +269,7 @@ func (p *Prober) fold(ctx context.Context, r result) {
 		return
 	}
 	p.opt.Log.Log(ctx, level, "endpoint health changed", "cluster", flip.Set.Cluster, "service", flip.Set.Service,
-		"endpoint", flip.Endpoint, "health", flip.Health, "reason", flip.Reason)
+		"endpoint", flip.Endpoint, "health", r.target.Health, "reason", flip.Err)
 	p.opt.Flip(flip)
 }
 
@@ -270,19 +282,29 @@ func (p *Prober) advance(r result) (Flip, bool) {
 	}
 	interval := t.Check.Interval
 	jitter := time.Duration(p.opt.Rand.Int64N(int64(max(interval/5, 1)))) - interval/10
-	t.due = r.started.Add(interval + jitter)
+	flipped := !r.local && !errors.Is(r.err, ErrNoResult) && t.add(r.err)
+	t.isEarly = false
+	t.due = t.NextProbe(&t.Check, time.Now(), r.started.Add(interval+jitter))
 	heap.Push(&p.queue, t)
-	if r.local || p.opt.Lenient && r.err != nil && t.Health == catalog.Unknown {
-		return Flip{}, false
-	}
-	state, flipped := FoldError(t.State, r.err, &t.Check)
-	t.State = state
+	return Flip{Key: t.Key, Health: t.health(), Err: r.err}, flipped
+}
+
+// add adds the result of a probe, and reports whether that is a [Flip].
+func (t *probed) add(err error) bool {
+	before, isFirst := t.health(), !t.hasResult
 	t.hasResult = true
-	flip := Flip{Key: t.Key, Health: t.Health}
-	if r.err != nil {
-		flip.Reason = r.err.Error()
+	if errors.Is(err, ErrUnproven) {
+		t.State = State{}
+		return isFirst || before != catalog.Unknown
 	}
-	return flip, flipped
+	if err != nil {
+		t.isUnreached = !HasConnected(err)
+	}
+	if err != nil && t.isEarly && t.Check.UnhealthyThreshold == 1 { // the check itself would rarely have met a quick restart
+		err = errEarly
+	}
+	t.State, _ = FoldError(t.State, err, &t.Check, time.Now())
+	return t.health() != before
 }
 
 // queue orders targets by when they are due.

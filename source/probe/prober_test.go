@@ -46,7 +46,7 @@ func (w *world) once(ctx context.Context, t Target) error {
 	defer w.mu.Unlock()
 	w.inFlight--
 	if w.sick[t.Endpoint] {
-		return errors.New("sick")
+		return answeredError{errors.New("sick")}
 	}
 	return ctx.Err()
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/source/hostnames"
 )
 
@@ -27,6 +28,8 @@ type Target struct {
 	ConnectTimeout time.Duration
 	// mayBeProxy is true if the set names identities or the endpoint has a sidecar, so that an Envoy may accept its connections.
 	mayBeProxy bool
+	// isDefault is true for a default check, which can fail with [ErrRejected]. IsUDP is true if it is of a UDP port.
+	isDefault, IsUDP bool
 }
 
 // Targets returns the targets of a set: none without a check, else one for
@@ -53,9 +56,14 @@ var defaultCheck = catalog.Check{
 
 // DefaultTarget returns the target of an endpoint in a set that has the default check.
 func DefaultTarget(set *catalog.EndpointSet, e *catalog.Endpoint) Target {
-	port, _ := checkedPort(set)
+	port, isTCP := checkedPort(set)
+	if !isTCP {
+		port = lists.First(set.Ports, func(p catalog.Port) bool { return p.Protocol == catalog.UDP })
+	}
 	t := target(set, e, port, defaultCheck)
 	t.mayBeProxy = false // nobody has asked for a connection that reaches the program
+	t.isDefault = true
+	t.IsUDP = !isTCP
 	return t
 }
 
