@@ -38,7 +38,7 @@ type Catalog struct {
 	ruleSpecs       map[string]ExportRule // the specs from which rules was built
 	cond            *Conditions
 	evacuationsSeen map[objectVersionKey]time.Time // when this replica first saw each evacuation of a region
-	drills          drillStore
+	drills          DrillStore
 	policies        policyStore
 	access          accessStore
 	defaults        defaultsStore
@@ -83,9 +83,13 @@ func (r *Reachability) cannotConfirm(region string) bool {
 }
 
 // New returns an empty catalog for a replica in the given region. Registry and trust records
-// are accepted only from the authority region.
-func New(region, authority string) *Catalog {
+// are accepted only from the authority region. Drills have no effect in it.
+func New(region, authority string) *Catalog { return NewWithDrills(region, authority, noDrills{}) }
+
+// NewWithDrills is like [New], for a catalog whose conditions follow the drills.
+func NewWithDrills(region, authority string, drills DrillStore) *Catalog {
 	c := &Catalog{
+		drills:          drills,
 		region:          region,
 		records:         regionRecords{region: region, authority: authority, nextAuthority: authority, regions: map[string]*regionState{}},
 		services:        serviceTable{entries: map[ServiceName]*serviceEntry{}, byCluster: servicesByCluster{}},

@@ -55,7 +55,7 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		cond.Defaults = c.cond.Defaults
 	}
 	c.noteEvacuations(cond)
-	c.noteDrills(slices.Concat(c.objects.ofKind(KindDrill), c.objects.ofKind(KindBallot)), cond)
+	c.drills.Apply(slices.Concat(c.objects.ofKind(KindDrill), c.objects.ofKind(KindBallot)), cond, c.now, c.wall())
 	return cond
 }
 

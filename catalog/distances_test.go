@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -90,5 +91,24 @@ func TestDistancesFollowWhatIsPublished(t *testing.T) {
 	publish(t, c, "west", nextSeq, time.Unix(1, 0)) // no records
 	if got := c.Conditions().Distances; len(got) != 0 {
 		t.Errorf("expected nothing once it is withdrawn, found %v", got)
+	}
+}
+
+// writtenRecord is an object as its region wrote it.
+func writtenRecord(kind ObjectKind, name, region string, generation uint64, spec any) Record {
+	raw, err := json.Marshal(spec)
+	if err != nil {
+		panic(err)
+	}
+	return Record{
+		Object: &Object{ObjectKey: ObjectKey{kind, name}, Spec: raw, Version: ObjectVersion{Generation: generation, Region: region}},
+	}
+}
+
+// publish replaces all records of a region.
+func publish(t *testing.T, c *Catalog, region string, seq uint64, now time.Time, records ...Record) {
+	t.Helper()
+	if err := c.Reset(Snapshot{Region: region, Version: Version{Epoch: 1, Seq: seq}, Records: records}, now); err != nil {
+		t.Fatal(err)
 	}
 }

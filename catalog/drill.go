@@ -384,3 +384,11 @@ func (v *DrillView) Ballot(region string) *Ballot {
 	}
 	return nil
 }
+
+// Share returns the fraction of its traffic that the scope has currently lost, in parts per million.
+func (v *DrillView) Share() uint32 {
+	if v.State != DrillRunning || v.Kind != DrillEvacuate {
+		return 0
+	}
+	return v.Shape.Share(v.Elapsed)
+}

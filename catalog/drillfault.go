@@ -2,8 +2,6 @@ package catalog
 
 import (
 	"errors"
-
-	"github.com/federator/federator/catalog/policy/traffic"
 )
 
 // faultErrors validates Drill.Fault, the delays or errors to inject. A drill must have one if and only if it is a [DrillFault].
@@ -24,24 +22,4 @@ func (d *Drill) faultErrors() (errs []error) {
 		errs = append(errs, errors.New("a fault moves no traffic, so it has no objective; use an alarm to judge the drill"))
 	}
 	return append(errs, d.Fault.ValidateEffects()...)
-}
-
-// faultShare returns how much of its fault a drill injects now, in parts per million.
-func (v *DrillView) faultShare() uint32 {
-	if v.State != DrillRunning || v.Kind != DrillFault {
-		return 0
-	}
-	return v.Shape.Share(v.Elapsed)
-}
-
-// noteFault adds the fault of a running drill to the conditions of the drilled region.
-func (v *DrillView) noteFault(cond *Conditions) {
-	share := v.faultShare()
-	if share == 0 || v.Scope.Region != cond.Region {
-		return
-	}
-	if cond.Faults == nil {
-		cond.Faults = map[ServiceName]*traffic.Fault{}
-	}
-	cond.Faults[v.Scope.Service] = v.Fault.Scaled(float64(share) / 1_000_000)
 }

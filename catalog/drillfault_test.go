@@ -43,27 +43,3 @@ func TestFaultDrillValidation(t *testing.T) {
 		t.Error("a schedule of kind fault was accepted, although it cannot say what to inject")
 	}
 }
-
-// The drill fails 40 % of west's requests. Its ramp of 10 s starts at a twentieth of that, and it ends after 70 s.
-func TestFaultFollowsTheShapeOfItsDrill(t *testing.T) {
-	d, begun := validFaultDrill(), time.Now()
-	var timer drillTimer // starts at the first call of viewDrill
-	var noBallots []Ballot
-	for _, step := range []struct {
-		after        time.Duration
-		region, want string
-	}{
-		{0, "west", "status 503 for 2% of the requests"},
-		{5 * time.Second, "west", "status 503 for 20% of the requests"},
-		{30 * time.Second, "west", "status 503 for 40% of the requests"},
-		{30 * time.Second, "east", ""},
-		{70 * time.Second, "west", ""},
-	} {
-		v, cond := viewDrill(d, noBallots, &timer, begun.Add(step.after), begun.Add(step.after)), &Conditions{Region: step.region}
-		v.noteFault(cond)
-		if got := cond.Faults[d.Scope.Service].Describe(); got != step.want || v.Share() != 0 {
-			t.Errorf("after %s in %s: expected %q and no moved traffic, found %q and %d",
-				step.after, step.region, step.want, got, v.Share())
-		}
-	}
-}

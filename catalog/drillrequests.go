@@ -44,15 +44,3 @@ func (s DrillSamples) SplitRequests() (DrillSamples, *DrillRequests) {
 	}
 	return s, requests
 }
-
-// joinRequests reverses [DrillSamples.SplitRequests] with the counts that the same region stored.
-func (c *Catalog) joinRequests(s *DrillSamples) {
-	stored := specsOf(c, KindDrillRequests, func(o *Object, r *DrillRequests) bool {
-		return o.Name == BallotName(s.Drill, s.Region) && o.Version.Region == s.Region && r.Start.Equal(s.Start) && r.Step == s.Step
-	})
-	for _, r := range stored {
-		for i := range min(len(r.Buckets), len(s.Buckets)) {
-			s.Buckets[i].Requests = r.Buckets[i]
-		}
-	}
-}

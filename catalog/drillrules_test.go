@@ -129,3 +129,13 @@ func TestWindowContains(t *testing.T) {
 		}
 	}
 }
+
+var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+
+// oneMinuteDrill returns a drill that started at noon, ramps for 10 s and lasts one minute.
+func oneMinuteDrill() Drill {
+	return Drill{
+		ID: "d", Kind: DrillEvacuate, Scope: Scope{Region: "us-west"}, Region: "us-west", Created: noon, State: DrillRunning, Begun: noon,
+		Shape: Shape{Ramp: Duration(10 * time.Second), Hold: Duration(50 * time.Second)},
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/kubenames"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/federation/ca/federatedbundles"
 	"github.com/federator/federator/federation/ca/issuer"
 	"github.com/federator/federator/federation/ca/keystore"
@@ -111,7 +112,7 @@ func (r *trust) openDirectory(log *slog.Logger) (err error) {
 	if err := os.MkdirAll(r.dir.Raft(), 0o700); err != nil {
 		return err
 	}
-	r.catalog = catalog.New(r.info.Replica.Region, r.info.Authority)
+	r.catalog = drillstore.NewCatalog(r.info.Replica.Region, r.info.Authority)
 	r.members = &membership.Members{
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Seeds: r.info.Seeds,
 		Nearby: r.cfg.Advertise.Siblings, Catalog: r.catalog,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill/drillstore"
 )
 
 // Story is the recorded data of one drill, from which [MakeReport] makes its report.
@@ -24,7 +25,7 @@ type Story struct {
 
 // StoryOf returns all that some regions have recorded of a drill.
 func StoryOf(c *catalog.Catalog, d catalog.DrillView, regions []string, now time.Time) Story {
-	s := Story{Drill: d, Samples: c.Samples(d.ID), Evidence: map[string]*Evidence{}, Regions: regions, Now: now}
+	s := Story{Drill: d, Samples: drillstore.Samples(c, d.ID), Evidence: map[string]*Evidence{}, Regions: regions, Now: now}
 	for _, region := range s.regions() {
 		if e := StoredEvidence(c, d.ID, region); e != nil {
 			s.Evidence[region] = e

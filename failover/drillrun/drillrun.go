@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/alarms"
 	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/failover/drillrun/testrequests"
 	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/outside"
@@ -247,7 +248,7 @@ func (r *Runner) World(now time.Time) *world {
 		evacuations: slices.Sorted(maps.Keys(cond.Evacuations)),
 		judge:       r.Judge,
 		failing:     func(string) string { return "" },
-		blocked:     func(name string) bool { return blocked(r.Catalog.Schedules()[name], now) },
+		blocked:     func(name string) bool { return blocked(drillstore.Schedules(r.Catalog)[name], now) },
 	}
 	for _, e := range r.Catalog.ScopedEvacuations() {
 		if !e.FromCluster() { // a namespace must not be able to prevent scheduled drills
@@ -282,7 +283,7 @@ func (w *world) alarming() map[string][]catalog.Alarm {
 func (r *Proposer) Judge(d catalog.Drill) []drill.Finding {
 	return drill.Check(drill.World{
 		Services: r.Catalog.Services(), Conditions: r.Catalog.Conditions(),
-		Gates: r.Catalog.Gates(), Drills: r.Catalog.Drills(), Now: r.Catalog.Now(),
+		Gates: drillstore.Gates(r.Catalog), Drills: r.Catalog.Drills(), Now: r.Catalog.Now(),
 	}, d)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dns"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/membership"
 	"github.com/federator/federator/signals/loadreport"
@@ -404,7 +405,7 @@ func (r *Runner) overSince(b *catalog.Ballot) time.Time {
 }
 
 func (r *Runner) hasSamples(drill string) bool {
-	return slices.ContainsFunc(r.Catalog.Samples(drill), func(s catalog.DrillSamples) bool { return s.Region == r.Members.Self.Region })
+	return slices.ContainsFunc(drillstore.Samples(r.Catalog, drill), func(s catalog.DrillSamples) bool { return s.Region == r.Members.Self.Region })
 }
 
 // AskSamples asks every replica of the region. It omits replicas that do not answer, because they did not

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/brief"
 )
@@ -94,7 +95,7 @@ func (w *world) scheduled(all map[string]catalog.Schedule) []*state.StartDrill {
 
 // KeepSchedules begins the scheduled drills that are due.
 func (r *Runner) KeepSchedules(ctx context.Context) error {
-	schedules := r.Catalog.Schedules()
+	schedules := drillstore.Schedules(r.Catalog)
 	if len(schedules) == 0 {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/federation/feature"
@@ -58,7 +59,7 @@ func (s *Service) facts(services []*catalog.Service) *feature.Facts {
 func (s *Service) World() drill.World {
 	return drill.World{
 		Services: s.Catalog.Services(), Conditions: s.Catalog.Conditions(),
-		Gates: s.Catalog.Gates(), Drills: s.Catalog.Drills(), Now: s.Now(),
+		Gates: drillstore.Gates(s.Catalog), Drills: s.Catalog.Drills(), Now: s.Now(),
 	}
 }
 

@@ -30,6 +30,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/mesh/localcatalog"
 	"github.com/federator/federator/test/support/must"
@@ -101,7 +102,7 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 			lists[resourceOf(string(k.name))] = string(k.name) + "List"
 		}
 		h := &harness{
-			T: t, FakeDynamicClient: fake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), lists), catalog: catalog.New(region, region),
+			T: t, FakeDynamicClient: fake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), lists), catalog: drillstore.NewCatalog(region, region),
 			conditions: initially, exports: map[catalog.ServiceName]exportState{}, seq: 1,
 			kubernetesEvents: map[string][]string{}, metrics: prometheus.NewRegistry(),
 			services: map[catalog.ServiceName]bool{serviceName("shop/v1"): true, serviceName("shop/v2"): true, serviceName("other/api"): true},

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/federation/ca/issuer"
 	"github.com/federator/federator/federation/ca/provenance"
@@ -141,7 +142,7 @@ func newFixture(t *testing.T) *fixture {
 }
 
 func (f *fixture) newStore(self catalog.Replica) *objectapi.Store {
-	c := catalog.New("us-west", "us-west")
+	c := drillstore.NewCatalog("us-west", "us-west")
 	return &objectapi.Store{
 		Self: self, TrustDomain: domain, Started: time.Now(), Now: time.Now, Catalog: c, Raft: f.node, Proposer: f,
 		Known: &membership.Members{Self: self, TrustDomain: domain, Catalog: c}, Meta: provenance.Callers{Replica: self.Name}.Meta,

@@ -9,11 +9,10 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/failover/evacuation"
-	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/replica/builtin"
-	"github.com/federator/federator/signals/loadreport"
 	"github.com/federator/federator/test/support/requests"
 )
 
@@ -51,11 +50,11 @@ func (f *fixture) getObject(kind, name string) (*kindspb.Object, error) {
 
 func (f *fixture) evacuations() *evacuation.Service {
 	return &evacuation.Service{
-		Store:                f.server.Store,
-		Load:                 loadreport.NewStore(),
-		Arrivals:             func(context.Context, *arrivalspb.Selection) *arrivalspb.ArrivalList { return nil },
-		OnlyReportingClients: func(context.Context) map[catalog.ServiceName]bool { return nil },
-		TestStandbys:         func(context.Context, catalog.Drill) []drill.Finding { return nil },
+		Store: f.server.Store,
+		Callers: func(context.Context, catalog.Scope, time.Time) *ledger.Look {
+			return &ledger.Look{Conditions: f.server.Catalog.Conditions()}
+		},
+		TestStandbys: func(context.Context, catalog.Drill) []drill.Finding { return nil },
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/federation/feature"
@@ -32,7 +33,7 @@ func (s *Server) briefSnapshot(services []*catalog.Service, features ...feature.
 
 // snapshot takes a snapshot of everything that this replica knows.
 func (s *Server) snapshot() *diagnose.View {
-	drills := &drillrun.Snapshot{Drills: s.Catalog.Drills(), Gates: s.Catalog.Gates()}
+	drills := &drillrun.Snapshot{Drills: s.Catalog.Drills(), Gates: drillstore.Gates(s.Catalog)}
 	evacuations := &evacuation.Snapshot{Scoped: s.Catalog.ScopedEvacuations()}
 	certificates := s.Facts.Certificates()
 	v := s.briefSnapshot(s.Catalog.Services(), certificates, evacuations, drills)

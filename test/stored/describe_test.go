@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/test/support/must"
 )
 
 // describeCatalog returns what west serves from the cached regions at a time. That shows how today's code interprets the data.
 func describeCatalog(t *testing.T, cached []catalog.Snapshot, now time.Time) string {
 	t.Helper()
-	c := catalog.New("west", "west")
+	c := drillstore.NewCatalog("west", "west")
 	c.SetWallClock(now, now)
 	for _, snapshot := range cached {
 		must.OK(t, c.Reset(snapshot, now))
@@ -54,6 +55,6 @@ func describeCatalog(t *testing.T, cached []catalog.Snapshot, now time.Time) str
 		line("evacuation %s: %v, share %d", e.Object.ObjectKey, e.Phase, e.Share)
 	}
 	line("in effect: %d rollouts, %d maintenances, %d gates, %d schedules",
-		len(c.Rollouts()), len(c.Maintenance()), len(c.Gates()), len(c.Schedules()))
+		len(c.Rollouts()), len(c.Maintenance()), len(drillstore.Gates(c)), len(drillstore.Schedules(c)))
 	return text.String()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/canary"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/failover/rollout"
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/state"
@@ -55,7 +56,7 @@ func (r *Runner) world(ro *canary.Rollout, now time.Time) rollout.World {
 		Service: r.Catalog.Service(name), Next: r.Catalog.RolloutBackend(name, catalog.ServiceName(ro.To())),
 	}
 	if len(ro.Spec.Gates) > 0 {
-		w.Gates = r.Catalog.Gates()
+		w.Gates = drillstore.Gates(r.Catalog)
 	}
 	return w
 }

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drill/drillstore"
 )
 
 // Region is the catalog of region r, whose cluster c has so many services with so many
 // endpoints each. Replica a owns their health.
 func Region(tb testing.TB, services, endpoints int) *catalog.Catalog {
 	tb.Helper()
-	c := catalog.New("r", "r")
+	c := drillstore.NewCatalog("r", "r")
 	check := &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 	snap := catalog.Snapshot{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 1}}
 	snap.Records = append(snap.Records, catalog.Record{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: 256}})

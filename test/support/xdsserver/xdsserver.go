@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/bootstrap"
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/dataplane/sidecar"
+	"github.com/federator/federator/failover/drill/drillstore"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/mesh/localcatalog"
 	xds "github.com/federator/federator/replica/xdsserver"
@@ -46,7 +47,7 @@ type Server struct {
 
 // New serves an empty catalog until the test ends. Nothing ramps unless a policy says so.
 func New(t testing.TB) *Server {
-	s := Over(t, catalog.New(Region, Region))
+	s := Over(t, drillstore.NewCatalog(Region, Region))
 	s.Object(catalog.KindPolicy, catalog.DefaultPolicy, catalog.Policy{Ramp: new(catalog.Duration)})
 	return s
 }
