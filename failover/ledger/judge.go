@@ -136,7 +136,7 @@ func (w *Watch) fate(s *service, key callerKey, c *caller, until time.Time, arri
 		return Vanished
 	case key.source == Client && c.outside.After(w.Deadline):
 		return Failing
-	case key.source == Machine && Flaw(s.last.Outside) != nil:
+	case key.source == Machine && (Flaw(s.last.Outside) != nil || !w.isFresh(until)):
 		return Unknown
 	}
 	return Idle
@@ -151,7 +151,7 @@ func (w *Watch) entry(name catalog.ServiceName, key callerKey, c *caller, fate F
 		e.Last = new(catalog.Duration(c.inside.Sub(w.Shifted).Round(time.Second)))
 		e.IsLate = c.inside.After(w.Deadline)
 	}
-	if key.source == Machine && (fate == Stayed || fate == Open) {
+	if key.source == Machine && (fate == Stayed || fate == Open) && !w.services[name].stays { // else no advice would move it
 		e.Stay = &c.stay
 	}
 	return e

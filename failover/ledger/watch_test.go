@@ -218,7 +218,7 @@ func TestResult(t *testing.T) {
 
 		"the reports end": {
 			with(both, inWest(plain, always), changing("west", 2, func(e *arrivalspb.Endpoint, _ int) { e.Service = "" })),
-			[]Fate{Idle}, []Code{ReportEnded}},
+			[]Fate{Unknown}, []Code{ReportEnded}},
 		"the machine restarts": {
 			follows(changing("west", 30, func(e *arrivalspb.Endpoint, since int) { e.Watched = seconds(since) })),
 			[]Fate{Arrived}, []Code{ReportEnded}},

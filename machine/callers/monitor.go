@@ -28,10 +28,10 @@ const (
 	sampleEvery, perConnection = time.Second, 1200 * time.Microsecond
 	// An endpoint's ended connections are read in batches with a pause between them, which limits them to about 20,000 a second.
 	endingsBatch, endingsPause = 200, 10 * time.Millisecond
-	// An endpoint is reported after each list while it is withdrawn, and otherwise at these intervals.
+	// An endpoint is reported after each list while it is withdrawn or takes over, and otherwise at these intervals.
 	reportBusyEvery, reportIdleEvery = 5 * time.Second, 30 * time.Second
-	// maxReported limits the callers of one endpoint in a report, and maxInReport those of all.
-	maxReported, maxInReport = 100, 1000
+	// maxInReport limits the callers of all endpoints in a report.
+	maxInReport = 2000
 	// ttlMargin is added to the DNS TTL, for a withdrawal to reach other regions.
 	ttlMargin = time.Second
 )
@@ -237,7 +237,7 @@ func (m *Monitor) sample(ctx context.Context) time.Duration {
 			w.since = now
 		}
 		blind := w.whyBlind(ctx, listening, cmp.Or(err, failures[w]))
-		if blind != w.blind || w.order.Share > 0 {
+		if blind != w.blind || w.order.Share > 0 || w.order.TakesOver {
 			every = 0
 		} else if w.isBusy(now) {
 			every = min(every, reportBusyEvery)
@@ -299,7 +299,7 @@ func (m *Monitor) report(now time.Time) {
 	m.reported = now
 	list := &arrivalspb.ArrivalList{}
 	for _, w := range m.endpoints {
-		e := w.report(min(maxReported, maxInReport/len(m.endpoints)), w.closer.leftOpen(w.ledger), now)
+		e := w.report(maxInReport/len(m.endpoints), w.closer.leftOpen(w.ledger), now)
 		e.Service = w.Service.String()
 		e.Id = w.Key().Endpoint.String()
 		e.Blind = w.blind

@@ -19,6 +19,8 @@ type Order struct {
 	Close uint32 `json:"close,omitempty"`
 	// CloseAllAfter is how long from now on a connection may stay because a call may be under way. Zero sets no limit.
 	CloseAllAfter time.Duration `json:"closeAllAfter,omitempty"`
+	// TakesOver is true if a drill may move the service's traffic here, so that a replica waits for the callers to arrive.
+	TakesOver bool `json:"takesOver,omitempty"`
 	// Ignored are the networks whose connections are neither reported nor closed.
 	Ignored []netip.Prefix `json:"ignored,omitempty"`
 }

@@ -42,7 +42,7 @@ func (o *orders) send(c *client) {
 	}
 	next := []lease.Order{}
 	for _, e := range c.leases() {
-		if order := o.of(e.Registration); order.Share > 0 || len(order.Ignored) > 0 {
+		if order := o.of(e.Registration); order.Share > 0 || order.TakesOver || len(order.Ignored) > 0 {
 			next = append(next, order)
 		}
 	}
@@ -63,6 +63,8 @@ func (o *orders) of(r lease.Registration) lease.Order {
 		o.byZone[serviceZone{r.Service, r.Zone}] = order
 	}
 	order.Key = r.Key()
+	isDrilled := slices.ContainsFunc(o.cond.Drills, func(d catalog.DrillInForce) bool { return d.Scope.Concerns(s.Name) })
+	order.TakesOver = order.Share == 0 && isDrilled
 	policy, _ := o.cond.Policy(s.Name)
 	order.Ignored = policy.IgnoredNetworks()
 	for _, b := range s.Backends {
