@@ -151,6 +151,7 @@ func (r *featureParts) openKubernetes() (err error) {
 		PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		DeadNodes: deadnodes.New(r.cfg.DefaultCheckNetworks, probe.NewChecker().Once, r.log),
 	})
+	r.arrivals.Unexported = r.kube.Unexported
 	return err
 }
 

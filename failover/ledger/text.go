@@ -83,7 +83,7 @@ func (e Entry) Describe(place string) string {
 	case e.Fate == Failing:
 		return fmt.Sprintf("%s left %s, but none of its calls succeeded", who, callee)
 	case e.Fate == Unknown:
-		return fmt.Sprintf("%s left %s, but was not seen elsewhere, where some servers do not report their callers", who, callee)
+		return fmt.Sprintf("%s has called %s, and it is unknown where it went, because some servers do not report their callers", who, callee)
 	case e.Fate == Idle && last < 0:
 		return fmt.Sprintf("%s last called %s %s before the hold, and is not tested without a call in it", who, callee, brief.About(-last))
 	case e.Fate == Idle:
@@ -178,7 +178,8 @@ func (l Limit) Clause() string {
 	case EgressGateway:
 		return "calls would fail in a real loss: it calls " + names + " through an egress gateway that would be lost too"
 	case Unexported:
-		return "nothing fails over, because the Service is not exported; see federator export --help"
+		return "nothing fails over, because the Service is not exported; export it, or if each cluster has its own, " +
+			"annotate it with federator.dev/cluster-local=true"
 	}
 	return string(l.Code) // of a later release
 }

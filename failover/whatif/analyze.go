@@ -146,6 +146,9 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 		}
 		loss.AlreadyDown = loss.AlreadyDown && loss.Verdict == OK
 		loss.UnknownCount = w.addDoubts(&doubts, lost, loadDoubts, services)
+		if only == (catalog.ServiceName{}) {
+			loss.UnknownCount += w.addUnexported(&doubts, lost)
+		}
 		markUnknown(loss)
 		if len(lost) == 1 && lost[0].Cluster == "" {
 			out.Losses = append(out.Losses, loss)

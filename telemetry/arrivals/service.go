@@ -64,6 +64,7 @@ func (x *Service) List(ctx context.Context, s *arrivalspb.Selection) (*arrivalsp
 		return nil, apierror.Missing("region", s.GetRegion(), regions)
 	}
 	list := x.Read(ctx, s)
+	list.Unexported = nil
 	for _, c := range CallsOf(list.Endpoints...) {
 		if c.To.Withdrawn != nil && c.IsActive() {
 			c.Stays = c.Stay(c.To.Withdrawn.AsDuration()).How()
@@ -139,7 +140,7 @@ func (x *Service) own(s *arrivalspb.Selection) *arrivalspb.ArrivalList {
 	if !s.GetOnlyLoads() {
 		list.Endpoints = x.Machines(func(name catalog.ServiceName) bool { return selects(s, name.String()) })
 	}
-	if s.GetClientWindow() != nil && s.GetService() == "" && x.Unexported != nil {
+	if !s.GetOnlyLoads() && !s.GetOnlyWithdrawn() && s.GetService() == "" && x.Unexported != nil {
 		list.Unexported = x.Unexported()
 	}
 	list.Endpoints = slices.DeleteFunc(list.Endpoints, func(e *arrivalspb.Endpoint) bool { return s.GetOnlyWithdrawn() && e.Withdrawn == nil })

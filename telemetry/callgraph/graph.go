@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/signals"
@@ -45,6 +46,8 @@ type Graph struct {
 	Edges []Edge
 	// Gateways are the egress gateways, by name.
 	Gateways map[string]*gateway.Gateway
+	// Unexported are the Kubernetes Services that nothing protects. The calls to them are mostly unknown.
+	Unexported []*arrivalspb.Unexported
 	// Unknown says whose calls are missing, one sentence each.
 	Unknown []string
 

@@ -143,6 +143,7 @@ func (x *Service) Graph(ctx context.Context) Graph {
 	g := New(x.TrustDomain, services, calls, arrivals.Dependencies(seen, services, x.Catalog.Conditions())...)
 	g.Gateways = x.External.Gateways()
 	g.Unknown = unknown
+	g.Unexported = seen.GetUnexported()
 	if ctx.Err() == nil {
 		x.latest = g
 		x.madeAt = time.Now()

@@ -231,8 +231,9 @@ type ArrivalList struct {
 	// Says which replicas or regions are missing, one sentence each.
 	Gaps []string `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// These are set only with Selection.client_window. client_regions are those whose clients are all included.
-	Clients       []*Client     `protobuf:"bytes,4,rep,name=clients,proto3" json:"clients,omitempty"`
-	ClientRegions []string      `protobuf:"bytes,5,rep,name=client_regions,json=clientRegions,proto3" json:"client_regions,omitempty"`
+	Clients       []*Client `protobuf:"bytes,4,rep,name=clients,proto3" json:"clients,omitempty"`
+	ClientRegions []string  `protobuf:"bytes,5,rep,name=client_regions,json=clientRegions,proto3" json:"client_regions,omitempty"`
+	// Only replicas get these, and only for all services.
 	Unexported    []*Unexported `protobuf:"bytes,6,rep,name=unexported,proto3" json:"unexported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
