@@ -48,9 +48,12 @@ type defaultChecker struct {
 	states sync.Map // of *defaultState, by probe.Target
 }
 
-// defaultState is what this replica knows of one target. Only [defaultChecker.check] uses the fields other than proof.
+// defaultState is what this replica knows of one target.
 type defaultState struct {
-	proof               probe.Proof
+	proof probe.Proof
+
+	// checking guards the other fields. A check can still be in flight when its target is removed and added again.
+	checking            sync.Mutex
 	probedAt, refusedAt time.Time
 	// The target is probed at slowInterval until slowUntil. Each such period is twice as long as the last.
 	slowUntil time.Time
@@ -73,6 +76,10 @@ func (d *defaultChecker) stateOf(t probe.Target) *defaultState {
 // check is the [probe.Options.Once] of the default prober.
 func (d *defaultChecker) check(ctx context.Context, t probe.Target) error {
 	s := d.stateOf(t)
+	if !s.checking.TryLock() {
+		return probe.ErrNoResult
+	}
+	defer s.checking.Unlock()
 	if time.Now().Before(s.slowUntil) && time.Since(s.probedAt) < slowInterval || !d.waitForTurn(ctx) {
 		return probe.ErrNoResult
 	}
