@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/machinetoken"
@@ -41,6 +42,8 @@ type Status struct {
 	// Published is true when all withdrawals, and all registrations that are not refused, are published.
 	Published bool
 	Refused   []Refusal
+	// Last is that of [Report].
+	Last []Key
 	// TTL is that of the replicas' DNS answers. It is zero until a replica has accepted the machine.
 	TTL time.Duration
 }
@@ -134,6 +137,20 @@ func (c *Client) Set(registrations []Registration) error {
 	return nil
 }
 
+// Drain marks the registrations as draining, so that clients get them only as a last resort, and withdraws the refused ones.
+// It returns how many remain.
+func (c *Client) Drain() (int, error) {
+	status, _ := c.Status()
+	var draining []Registration
+	for _, r := range c.currentUpdate().Registrations {
+		if !slices.ContainsFunc(status.Refused, func(no Refusal) bool { return no.Key == r.Key() }) {
+			r.Health = catalog.Draining
+			draining = append(draining, r)
+		}
+	}
+	return len(draining), c.Set(draining)
+}
+
 // replace makes an update the next one to send. The caller must hold the lock.
 func (c *Client) replace(next Update) {
 	next.Seq = c.update.Seq + 1
@@ -198,6 +215,7 @@ func (c *Client) noteResult(r *Report) {
 	}
 	c.status.Published = r.Published
 	c.status.Refused = r.Refused
+	c.status.Last = r.Last
 	if r.Published {
 		c.update.Withdrawn = nil
 	}

@@ -73,6 +73,8 @@ type Report struct {
 	// Published is true when all withdrawals, and all registrations that are not refused, are published.
 	Published bool      `json:"published,omitempty"`
 	Refused   []Refusal `json:"refused,omitempty"`
+	// Last are the draining registrations whose clients have no available endpoint to move to.
+	Last []Key `json:"last,omitempty"`
 }
 
 // Refusal says why a replica does not accept a machine, or one of its registrations.

@@ -78,7 +78,8 @@ func (t *table) authorise(c *client, r lease.Registration) error {
 // checkClaim checks a lease against the other endpoints and the limits. old is the lease that it would replace, or nil.
 func (t *table) checkClaim(c *client, next, old *entry, now time.Time) error {
 	s := next.service
-	if old != nil && !t.rivalry(c, old, now).mayReplace() {
+	isSuccessor := old != nil && old.isDraining() && !next.isDraining() && (old.origin == c.origin || c.from == old.Address)
+	if old != nil && !isSuccessor && !t.rivalry(c, old, now).mayReplace() {
 		if old.origin == c.origin {
 			return errors.New("another process on this machine has registered it; stop that one, or use another port")
 		}
@@ -96,7 +97,7 @@ func (t *table) checkClaim(c *client, next, old *entry, now time.Time) error {
 		}
 	}
 	use := t.token(c.grant.TokenID)
-	freesMachine := old != nil && use.working[old.origin] == 1 && !old.isFailing()
+	freesMachine := old != nil && use.working[old.origin] == 1 && old.isWorking()
 	switch {
 	case bytes > maxServiceBytes || others+s.declared.endpoints >= setmerge.MaxEndpoints:
 		return fmt.Errorf("the service has as many endpoints as one cluster can publish, at most %d; divide the machines among clusters",

@@ -3,6 +3,7 @@ package leases
 import (
 	"fmt"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -160,6 +161,11 @@ func (t *table) apply(c *client, u lease.Update, now time.Time) {
 	if _, known := t.clients[c]; !known {
 		return
 	}
+	// A set with a check would show a draining endpoint as one that has failed, so it is withdrawn instead.
+	u.Registrations = slices.DeleteFunc(slices.Clone(u.Registrations), func(r lease.Registration) bool {
+		s := t.services[r.Service]
+		return r.Health == catalog.Draining && s != nil && s.seen != nil && s.seen.Check != nil
+	})
 	c.update = u
 	wanted := make(map[lease.Key]bool, len(u.Registrations))
 	for _, r := range u.Registrations {
@@ -221,8 +227,14 @@ func (t *table) report() {
 		leases := c.leases()
 		isSettled := len(leases)+len(c.refused) >= len(c.update.Registrations)
 		published := isSettled && !slices.ContainsFunc(leases, isPending) && !slices.ContainsFunc(c.leaving, isPending)
-		if c.result.Seq != c.update.Seq || c.result.Published != published || !slices.Equal(c.result.Refused, c.refused) {
-			c.result = lease.Report{Seq: c.update.Seq, Published: published, Refused: c.refused}
+		result := lease.Report{Seq: c.update.Seq, Published: published, Refused: c.refused}
+		for _, e := range leases {
+			if e.isDraining() && e.published && !t.hasAlternative(e.Service) {
+				result.Last = append(result.Last, e.Key())
+			}
+		}
+		if !reflect.DeepEqual(result, c.result) {
+			c.result = result
 			c.send(c.result)
 		}
 	}

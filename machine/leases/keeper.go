@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -184,6 +185,12 @@ func (k *Keeper) open() *table {
 	t := newTable(k.Self.Cluster, published, k.Log, &k.counts)
 	t.crashed = k.Crashed
 	t.allKnowDoubts = k.AllKnowDoubts
+	t.hasAlternative = func(name catalog.ServiceName) bool { // a split moves the clients of one version to the others
+		return slices.ContainsFunc(append(k.Catalog.RoutedTo(name), name), func(called catalog.ServiceName) bool {
+			s := k.Catalog.Service(called)
+			return s != nil && servesElsewhere(s)
+		})
+	}
 	t.mayGrow = func(isNewService bool) error {
 		growth := limits.Size{Endpoints: 1}
 		if isNewService {

@@ -66,6 +66,9 @@ func (t *table) attend(c *client, review bool, replicas []string, now time.Time)
 	if review && len(c.leases()) < len(c.update.Registrations) {
 		t.register(c, now)
 	}
+	if review && slices.ContainsFunc(c.leases(), (*entry).isDraining) { // its clients may have lost their last alternative
+		t.tell(c)
+	}
 	if changed := !slices.Equal(c.replicas, replicas); changed || now.Sub(c.greeted) >= lease.ReportEvery {
 		c.greeted = now
 		var report lease.Report
@@ -124,12 +127,17 @@ func (t *table) judgeOverdue(c *client, now time.Time) {
 		if e.isHeld() {
 			continue
 		}
-		switch judge(known, now.Before(t.faultUntil) || now.Before(e.service.faultUntil)) {
+		isFault := now.Before(t.faultUntil) || now.Before(e.service.faultUntil)
+		switch judge(known, isFault && !e.isDraining()) {
 		case keep:
 			undecided = true
 		case hold:
 			t.hold(e, now)
 		case end:
+			if e.isDraining() { // it was killed during a clean stop, which is no loss
+				t.end(e, withdrawn, now)
+				continue
+			}
 			t.end(e, expired, now)
 			t.noteLoss(Loss{Service: e.Service, At: now, Machine: e.Address})
 		}

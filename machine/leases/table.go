@@ -18,6 +18,8 @@ type table struct {
 	published func(catalog.ServiceName) (catalog.Backend, bool)
 	// mayGrow returns an error if the federation has no room for a further endpoint.
 	mayGrow func(isNewService bool) error
+	// hasAlternative reports whether the clients of a service have an available endpoint in any region.
+	hasAlternative func(catalog.ServiceName) bool
 	// allKnowDoubts and crashed are those of [Config].
 	allKnowDoubts func() bool
 	crashed       func(catalog.SetKey, string, netip.Addr)
@@ -54,6 +56,7 @@ func newTable(cluster string, published func(catalog.ServiceName) (catalog.Backe
 		cluster:         cluster,
 		published:       published,
 		mayGrow:         func(bool) error { return nil },
+		hasAlternative:  func(catalog.ServiceName) bool { return true },
 		log:             log,
 		counts:          c,
 		clients:         map[*client]struct{}{},
@@ -120,9 +123,11 @@ type entry struct {
 	published bool
 }
 
-func (e *entry) isHeld() bool    { return !e.heldSince.IsZero() }
-func (e *entry) isFailing() bool { return !e.failingSince.IsZero() }
-func (e *entry) isAdopted() bool { return e.workload == "" }
+func (e *entry) isHeld() bool     { return !e.heldSince.IsZero() }
+func (e *entry) isFailing() bool  { return !e.failingSince.IsZero() }
+func (e *entry) isAdopted() bool  { return e.workload == "" }
+func (e *entry) isDraining() bool { return e.Health == catalog.Draining }
+func (e *entry) isWorking() bool  { return !e.isFailing() && !e.isDraining() }
 
 // health is what the machine last reported, unless the probes know better.
 func (e *entry) health() catalog.Health {
@@ -144,7 +149,7 @@ func (e *entry) bytes() int {
 // tokenUse is what the machines of one token have.
 type tokenUse struct {
 	// connected counts the machines with a client. leases counts all leases by origin, and working
-	// those whose probes do not fail. Only the latter count against the token's number of machines.
+	// those that neither drain nor fail their probes. Only the latter count against the token's number of machines.
 	connected       int
 	leases, working map[string]int
 }
@@ -177,7 +182,7 @@ func (t *table) count(e *entry, n int) {
 	id := setmerge.TokenOf(e.origin)
 	use := t.token(id)
 	addTo(use.leases, e.origin, n)
-	if !e.isFailing() {
+	if e.isWorking() {
 		addTo(use.working, e.origin, n)
 	}
 	t.forgetUnused(id)

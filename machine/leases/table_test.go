@@ -3,6 +3,7 @@ package leases
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -95,6 +96,57 @@ func TestARemovalIsFirstAHealthChange(t *testing.T) {
 	updates, _ := r.table.updates(r.now)
 	if len(updates) != 2 || updates[0].Sets[0].Endpoints[0].Health != catalog.Draining || len(updates[1].Sets[0].Endpoints) != 1 {
 		t.Errorf("expected a draining endpoint, and then none: %+v", updates)
+	}
+}
+
+func draining(n int) lease.Registration {
+	r := registration(n)
+	r.Health = catalog.Draining
+	return r
+}
+
+func TestADrainingMachineLearnsThatItsClientsHaveNowhereToGo(t *testing.T) {
+	r := newRegion(t)
+	r.table.hasAlternative = func(name catalog.ServiceName) bool {
+		b, _ := r.published(name)
+		return slices.ContainsFunc(b.Health, catalog.Health.Available)
+	}
+	all := r.fleet(2)
+	r.set(all[0], draining(1))
+	if last := all[0].last; !last.Published || len(last.Last) > 0 {
+		t.Errorf("beside a healthy endpoint, the report is %+v", last)
+	}
+	r.set(all[1], draining(2))
+	r.pass(reviewEvery)
+	for _, m := range all {
+		if len(m.last.Last) != 1 {
+			t.Errorf("without a healthy endpoint, the report is %+v", m.last)
+		}
+		r.kill(m)
+	}
+	r.pass(5 * time.Second)
+	r.expect("")
+	if len(r.table.losses) > 0 {
+		t.Errorf("a clean stop counts as a loss: %v", r.table.losses)
+	}
+}
+
+func TestADrainingMachineMakesWayForItsSuccessor(t *testing.T) {
+	for name, successor := range map[string]int{"on the same machine": 1, "with the token's only place": 2} {
+		r := newRegion(t)
+		connect := func(n int, instance uint64) *machine {
+			grant := grantOf(n)
+			grant.Machines = 1
+			return r.connectAs(grant, instance, address(n), registration(n))
+		}
+		old := connect(1, 1)
+		r.set(old, draining(1))
+		if next := connect(successor, 2); !next.last.Published || len(next.last.Refused) > 0 {
+			t.Errorf("%s: the report is %+v", name, next.last)
+		}
+		r.pass(2 * reviewEvery)
+		r.set(old)
+		r.expect(fmt.Sprint(successor))
 	}
 }
 
