@@ -148,7 +148,7 @@ func TestLedgerDoesNotTakeAWithdrawalForAPause(t *testing.T) {
 		w.noteWithdrawal(began.Add(time.Duration(i) * time.Minute))
 	}
 	w.end(call, began.Add(61*time.Second))
-	if got := w.peers[call.Remote.Addr()].pause(); got != 0 {
+	if got := w.peers[call.Remote.Addr()].used.pause(); got != 0 {
 		t.Errorf("the client's usual pause is %v, want none", got)
 	}
 }

@@ -44,12 +44,29 @@ type ledger struct {
 }
 
 type peer struct {
-	// used is when data last moved, and opened when the youngest connection of that moment began.
-	used, opened time.Time
-	// pauses are the latest gaps between its uses.
-	pauses             [8]time.Duration
+	// used is when data has moved, and connected when it has opened connections.
+	used, connected rhythm
+	// opened is when the youngest connection of its last use began.
+	opened             time.Time
 	bytes, connections average
 }
+
+// rhythm has the last time of an event, and the latest pauses between the times.
+type rhythm struct {
+	last   time.Time
+	pauses [8]time.Duration
+}
+
+// note adds a time. A pause since before the end of a withdrawal does not count, because the caller has only followed that.
+func (r *rhythm) note(at, restored time.Time) {
+	if gap := at.Sub(r.last); gap > sameMoment && r.last.After(restored) {
+		copy(r.pauses[1:], r.pauses[:])
+		r.pauses[0] = gap
+	}
+	r.last = wait.Latest(r.last, at)
+}
+
+func (r *rhythm) pause() time.Duration { return slices.Max(r.pauses[:]) }
 
 // average is a rate per second that decays exponentially.
 type average struct {
@@ -99,12 +116,14 @@ func (l *ledger) observe(s sockets.TCP, now time.Time) {
 		return
 	}
 	p := l.peer(s.Remote.Addr(), now)
-	if p.used.Before(l.restored) { // it has followed the withdrawal, which says nothing about how often it calls
-		p.used = time.Time{}
+	used := now.Add(-s.Idle())
+	if gap := used.Sub(p.used.last); gap > sameMoment || gap > -sameMoment && c.opened.After(p.opened) {
+		p.opened = c.opened
 	}
-	p.use(now.Add(-s.Idle()), c.opened)
+	p.used.note(used, l.restored)
 	p.bytes.add(moved, now)
 	if isNew {
+		p.connected.note(c.opened, l.restored)
 		p.connections.add(1, now)
 	}
 }
@@ -115,7 +134,7 @@ func (l *ledger) end(s sockets.TCP, now time.Time) {
 	p := l.peers[s.Remote.Addr()]
 	switch {
 	case known != nil && s.Received <= known.Received+farewellBytes:
-	case known == nil && s.Idle() > sampleEvery && p != nil && now.Sub(p.used) < s.Idle()+sameMoment:
+	case known == nil && s.Idle() > sampleEvery && p != nil && now.Sub(p.used.last) < s.Idle()+sameMoment:
 		// Its last call is counted. The last list lacked it, because it was being closed.
 	case known == nil && s.Remote.Addr() == s.Local.Addr() && l.excused >= 1 && !ownconn.IsMarked(s.SegmentSize):
 		l.excused--
@@ -137,30 +156,14 @@ func (l *ledger) peer(address netip.Addr, now time.Time) *peer {
 	return l.peers[address]
 }
 
-func (p *peer) use(at, opened time.Time) {
-	switch gap := at.Sub(p.used); {
-	case p.used.IsZero():
-		p.opened = opened
-	case gap > sameMoment:
-		copy(p.pauses[1:], p.pauses[:])
-		p.pauses[0] = gap
-		p.opened = opened
-	case gap > -sameMoment && opened.After(p.opened):
-		p.opened = opened
-	}
-	p.used = wait.Latest(p.used, at)
-}
-
-func (p *peer) pause() time.Duration { return slices.Max(p.pauses[:]) }
-
 // recentFirst sorts the callers. Those with a connection come before all that are no longer current.
 func (l *ledger) recentFirst(now time.Time) []netip.Addr {
 	open := l.open()
 	rank := func(address netip.Addr) time.Duration {
 		if open[address] > 0 {
-			return min(now.Sub(l.peers[address].used), currentFor)
+			return min(now.Sub(l.peers[address].used.last), currentFor)
 		}
-		return now.Sub(l.peers[address].used)
+		return now.Sub(l.peers[address].used.last)
 	}
 	return slices.SortedFunc(maps.Keys(l.peers), func(a, b netip.Addr) int { return cmp.Compare(rank(a), rank(b)) })
 }
@@ -169,7 +172,9 @@ func (l *ledger) recentFirst(now time.Time) []netip.Addr {
 func (l *ledger) forget(listed time.Time) {
 	maps.DeleteFunc(l.connections, func(_ uint64, c *connection) bool { return c.seen.Before(listed) })
 	open := l.open()
-	maps.DeleteFunc(l.peers, func(address netip.Addr, p *peer) bool { return open[address] == 0 && listed.Sub(p.used) > rememberFor })
+	maps.DeleteFunc(l.peers, func(address netip.Addr, p *peer) bool {
+		return open[address] == 0 && listed.Sub(p.used.last) > rememberFor
+	})
 }
 
 func (l *ledger) open() map[netip.Addr]uint32 {
@@ -187,7 +192,7 @@ func (l *ledger) report(limit int, leftOpen map[netip.Addr]arrivalspb.Doubt, now
 	for i, address := range l.recentFirst(now) {
 		p := l.peers[address]
 		if i >= limit {
-			if open[address] > 0 || now.Sub(p.used) <= currentFor {
+			if open[address] > 0 || now.Sub(p.used.last) <= currentFor {
 				out.OmittedCallers++
 			}
 			continue
@@ -196,8 +201,8 @@ func (l *ledger) report(limit int, leftOpen map[netip.Addr]arrivalspb.Doubt, now
 			Address:              address.String(),
 			Open:                 open[address],
 			LeftOpen:             leftOpen[address],
-			Idle:                 durationpb.New(max(0, now.Sub(p.used))),
-			Pause:                durationpb.New(p.pause()),
+			Idle:                 durationpb.New(max(0, now.Sub(p.used.last))),
+			Pause:                durationpb.New(p.used.pause()),
 			ConnectionAge:        durationpb.New(max(0, now.Sub(p.opened))),
 			BytesPerSecond:       math.Round(p.bytes.get(now)),
 			ConnectionsPerSecond: math.Round(10*p.connections.get(now)) / 10,
@@ -206,15 +211,15 @@ func (l *ledger) report(limit int, leftOpen map[netip.Addr]arrivalspb.Doubt, now
 	return out
 }
 
-// stillCalling returns the callers that have not been quiet for longer than their usual pauses.
-func (l *ledger) stillCalling(now time.Time) (addresses []netip.Addr) {
+// stillConnecting returns the callers whose last new connection is not older than their usual pauses between two.
+func (l *ledger) stillConnecting(now time.Time) (addresses []netip.Addr) {
 	const leastQuiet, longestPause = 2 * time.Second, 30 * time.Second
 	for address, p := range l.peers {
-		usual := p.pause()
-		if usual > longestPause { // its cache expires between two calls
+		usual := p.connected.pause()
+		if usual > longestPause { // its cache expires between two connections
 			usual = 0
 		}
-		if now.Sub(p.used) < max(leastQuiet, usual*3/2) {
+		if now.Sub(p.connected.last) < max(leastQuiet, usual*3/2) {
 			addresses = append(addresses, address)
 		}
 	}

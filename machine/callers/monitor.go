@@ -257,7 +257,7 @@ func (w *watched) hasPort(number uint16) bool {
 
 func (w *watched) isBusy(now time.Time) bool {
 	for _, p := range w.peers {
-		if now.Sub(p.used) < reportIdleEvery {
+		if now.Sub(p.used.last) < reportIdleEvery {
 			return true
 		}
 	}
@@ -355,17 +355,15 @@ func (m *Monitor) closeDue() (hasWork bool) {
 	return hasWork
 }
 
-// AwaitQuiet waits until all clients have stopped calling. If ctx ends first, it returns those that have not.
-func (m *Monitor) AwaitQuiet(ctx context.Context) (calling []netip.Addr) {
-	for {
-		m.mu.Lock()
-		calling = nil
-		for _, w := range m.endpoints {
-			calling = append(calling, w.stillCalling(m.listed)...)
-		}
-		m.mu.Unlock()
-		if len(calling) == 0 || !wait.For(ctx, sampleEvery/10) {
-			return calling
+// StillConnecting returns the clients that keep opening connections to the endpoints, apart from some. Only these may yet move by
+// themselves, when their cached address expires.
+func (m *Monitor) StillConnecting(except []lease.Key) (clients []netip.Addr) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, w := range m.endpoints {
+		if !slices.Contains(except, w.Key()) {
+			clients = append(clients, w.stillConnecting(m.listed)...)
 		}
 	}
+	return clients
 }

@@ -2,7 +2,6 @@ package callers
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -253,20 +252,21 @@ func TestMonitorLeavesDoubtfulConnectionsOpenUntilTheDeadline(t *testing.T) {
 	}
 }
 
-func TestAwaitQuietWaitsForAClientThatStillCalls(t *testing.T) {
+func TestOnlyNewConnectionsProlongADrain(t *testing.T) {
 	t.Parallel()
 	s := newServer(t).start(lease.Order{Share: locality.Unit})
-	conn := s.dial(2, net.Dialer{})
-	s.await("the caller", func(e *arrivalspb.Endpoint) bool { return call(conn, "0") == nil && len(e.Callers) == 1 })
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	if calling := s.AwaitQuiet(ended); len(calling) != 1 {
-		t.Errorf("expected the client to be named, found %v", calling)
-	}
-	limited, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if calling := s.AwaitQuiet(limited); len(calling) > 0 {
-		t.Errorf("expected the wait to end when the client is quiet, found %v", calling)
+	kept := s.dial(2, net.Dialer{})
+	await.Until(t, patience, "only the client with new connections to count", func() error {
+		must.OK(t, call(kept, "0"))
+		s.flood(3, 1)
+		s.await("both callers", func(e *arrivalspb.Endpoint) bool { return len(e.Callers) == 2 })
+		if found := s.StillConnecting(nil); len(found) != 1 || found[0] != netip.MustParseAddr("127.0.0.3") {
+			return fmt.Errorf("found %v", found)
+		}
+		return nil
+	})
+	if found := s.StillConnecting([]lease.Key{s.endpoint.Key()}); len(found) > 0 {
+		t.Errorf("expected no client of an excepted endpoint, found %v", found)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -20,7 +21,10 @@ import (
 type Options struct {
 	// Start starts the command. It is usually [exec.Cmd.Start].
 	Start    func(*exec.Cmd) error
+	Signals  *Signals
 	Keyboard Keyboard
+	// Ports are those that the program serves. If it exits and leaves them to another of its processes, that one takes its place.
+	Ports []uint16
 	// Orphaned is the signal that the program's process group gets on Linux if this process is killed.
 	Orphaned syscall.Signal
 	// Processes returns the program's running processes, if they can be found beyond its process group. It may be nil.
@@ -33,12 +37,14 @@ type Program struct {
 	cmd     *exec.Cmd
 	// pid is also the ID of its process group.
 	pid int
+	// main gets the signals. It is pid, or the process that has taken its place.
+	main atomic.Int64
 	// terminal is nil if this process has none.
 	terminal *terminal
 	untether func()
 	job      sync.WaitGroup
-	// interrupted is set once this process has sent SIGINT.
-	interrupted atomic.Bool
+	// interrupted is set once this process has sent SIGINT, and stopping once it has asked the program to stop.
+	interrupted, stopping atomic.Bool
 
 	done chan struct{}
 	exit Exit // valid once done is closed
@@ -78,11 +84,12 @@ func Start(cmd *exec.Cmd, o Options) (*Program, error) {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		defer signal.Stop(received)
-		if err := o.Start(cmd); err != nil {
+		if err := o.Signals.inherit(func() error { return o.Start(cmd) }); err != nil {
 			started <- err
 			return
 		}
 		p.pid = cmd.Process.Pid
+		p.main.Store(int64(p.pid))
 		p.untether = tether(p.pid, o.Orphaned)
 		if p.terminal != nil {
 			signal.Notify(received, syscall.SIGCONT)
@@ -118,6 +125,7 @@ func (p *Program) wait(stops chan<- syscall.Signal) {
 			p.exit = exitOf(status)
 			p.exit.typed = p.exit.Signal == syscall.SIGINT && p.hasTerminal() && !p.interrupted.Load()
 		}
+		p.followSuccessors()
 		_ = p.cmd.Wait() // it finds no process, but finishes copying the streams that are not files
 		return
 	}
@@ -151,9 +159,28 @@ func (p *Program) Signal(s os.Signal) {
 	case (s == syscall.SIGTTIN || s == syscall.SIGTTOU) && p.hasTerminal(): // another command of the pipeline wants the terminal
 		p.terminal.takeBack(p.pid)
 		_ = syscall.Kill(0, syscall.SIGCONT)
+	case (s == syscall.SIGTSTP || s == syscall.SIGCONT) && p.terminal != nil: // see [Program.controlJob]
 	default:
-		_ = p.cmd.Process.Signal(s) // it may have exited
+		p.signalMain(s.(syscall.Signal))
 	}
+}
+
+func (p *Program) signalMain(s syscall.Signal) { _ = syscall.Kill(int(p.main.Load()), s) } // it may have exited
+
+// Stop asks the program to stop. No other process takes its place from now on.
+func (p *Program) Stop(s os.Signal) {
+	p.stopping.Store(true)
+	p.Signal(s)
+}
+
+// GracefulSignal returns the signal other than SIGTERM by which the program is known to be stopped, or zero. The images of these
+// servers declare it as their STOPSIGNAL. SIGQUIT cannot count for all programs, because a JVM only prints its threads.
+func (p *Program) GracefulSignal() syscall.Signal {
+	name := strings.TrimRight(statusOf(int(p.main.Load()), "Name"), "0123456789.")
+	return map[string]syscall.Signal{
+		"nginx": syscall.SIGQUIT, "openresty": syscall.SIGQUIT, "php-fpm": syscall.SIGQUIT,
+		"httpd": syscall.SIGWINCH, "apache": syscall.SIGWINCH, "haproxy": syscall.SIGUSR1,
+	}[name]
 }
 
 // Kill kills the program and its other processes.
@@ -203,22 +230,4 @@ func (p *Program) Close() {
 		p.terminal.takeBack(p.pid)
 		p.terminal.close()
 	}
-}
-
-// IsStop reports whether a signal asks the program to stop.
-func IsStop(s os.Signal) bool { return s == syscall.SIGTERM || s == syscall.SIGINT }
-
-// Signals returns the signals that are meant for the program, until stop is called. A signal that this process was
-// told to ignore, as by nohup, stays ignored, and the program inherits that.
-func Signals() (signals <-chan os.Signal, stop func()) {
-	received := make(chan os.Signal, 16)
-	for _, s := range []os.Signal{
-		syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGABRT, syscall.SIGALRM,
-		syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, syscall.SIGTTIN, syscall.SIGTTOU,
-	} {
-		if !signal.Ignored(s) {
-			signal.Notify(received, s)
-		}
-	}
-	return received, func() { signal.Stop(received) }
 }

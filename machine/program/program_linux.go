@@ -42,16 +42,30 @@ func tether(group int, s syscall.Signal) (release func()) {
 
 // groupRuns reports whether a process group has more than zombies, which the first process of a container may never reap.
 func groupRuns(group int) bool {
+	members, err := groupMembers(group)
+	return len(members) > 0 || err != nil
+}
+
+// groupMembers returns the running processes of a group. Those whose parent is in the group come last.
+func groupMembers(group int) ([]int, error) {
 	entries, err := os.ReadDir("/proc")
+	var orphans, children []int
 	for _, entry := range entries {
 		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // not every entry is a process
 		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		const state, processGroup, threads = 0, 2, 17
-		if len(fields) > threads && fields[processGroup] == strconv.Itoa(group) && (fields[state] != "Z" || fields[threads] != "1") {
-			return true
+		const state, parent, processGroup, threads = 0, 1, 2, 17
+		if len(fields) <= threads || fields[processGroup] != strconv.Itoa(group) || fields[state] == "Z" && fields[threads] == "1" {
+			continue
+		}
+		pid, _ := strconv.Atoi(entry.Name())
+		parentID, _ := strconv.Atoi(fields[parent])
+		if parentGroup, _ := unix.Getpgid(parentID); parentGroup == group {
+			children = append(children, pid)
+		} else {
+			orphans = append(orphans, pid)
 		}
 	}
-	return err != nil
+	return append(orphans, children...), err
 }
 
 // withoutSIGTTOU runs a function that changes the terminal, which the kernel otherwise refuses in the background.

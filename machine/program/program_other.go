@@ -3,6 +3,7 @@
 package program
 
 import (
+	"os"
 	"os/signal"
 	"syscall"
 )
@@ -15,6 +16,15 @@ func tether(int, syscall.Signal) (release func()) { return func() {} }
 
 // groupRuns returns true, because zombies are reaped soon.
 func groupRuns(int) bool { return true }
+
+// followSuccessors does nothing, because only Linux lists the listeners of a process.
+func (*Program) followSuccessors() {}
+
+// wasSIGPIPEIgnored returns false, because only Linux can signal one thread.
+func wasSIGPIPEIgnored() bool { return false }
+
+// relayReserved does nothing, because only Linux has real-time signals.
+func relayReserved(chan<- os.Signal) (stop func()) { return func() {} }
 
 // withoutSIGTTOU runs a function that changes the terminal. SIGTTOU is no longer passed on afterwards.
 func withoutSIGTTOU(run func()) {

@@ -101,6 +101,8 @@ func (p *Program) controlJob(stops <-chan syscall.Signal, received chan os.Signa
 					p.terminal.giveTo(p.pid)
 				}
 				p.signalGroup(syscall.SIGCONT)
+			case s == syscall.SIGCONT, hasSignal(int(p.main.Load()), "SigCgt", syscall.SIGTSTP) && p.options.Keyboard == Never:
+				p.signalMain(s.(syscall.Signal))
 			case s == syscall.SIGTSTP && p.options.Keyboard != Never:
 				p.signalGroup(syscall.SIGTSTP)
 			case s == syscall.SIGTSTP && hasJobControl(): // the kernel would not let SIGTSTP stop a session of its own

@@ -145,9 +145,18 @@ func (e *Endings) Next(limit int) (ended []TCP, lost bool, err error) {
 func (e *Endings) Close() error { return e.conn.Close() }
 
 // FindFiles returns a file of each socket whose process this one may inspect, by the socket's inode.
-func FindFiles() map[uint32]File {
+func FindFiles() map[uint32]File { return filesOf("[0-9]*") }
+
+// Listens reports whether a process has a listener on one of some ports.
+func Listens(pid int, ports []uint16) bool {
+	listeners, _ := listPorts(1<<Listen, ports) // after an error there is none
+	files := filesOf(strconv.Itoa(pid))
+	return slices.ContainsFunc(listeners, func(s TCP) bool { return files[s.Inode] != File{} })
+}
+
+func filesOf(processes string) map[uint32]File {
 	found := map[uint32]File{}
-	paths, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
+	paths, _ := filepath.Glob("/proc/" + processes + "/fd/*") // the pattern is valid
 	for _, path := range paths {
 		var inode uint32
 		target, _ := os.Readlink(path) // it may have been closed

@@ -120,11 +120,11 @@ type caller struct {
 	*world.Process
 }
 
-func (w site) newShop(name string, programs []program) *shop {
+func (w site) newShop(name string, programs []program, more ...string) *shop {
 	s := &shop{site: w, service: "shop/" + name, settled: 12 * time.Second}
 	serve := func(region string) *world.Process {
-		flags := []string{"--service", s.service, "--port", "http=8080", "--check", "http:/", "--check-timeout", "10s", "--"}
-		p := w.NewMachine(region).As(s.service).Run("server", append(flags, world.Self(loggingServerRole, region)...)...)
+		flags := []string{"--service", s.service, "--port", "http=8080", "--check", "http:/", "--check-timeout", "10s"}
+		p := w.NewMachine(region).As(s.service).Run("server", slices.Concat(flags, more, []string{"--"}, world.Self(loggingServerRole, region))...)
 		p.AwaitRegistration(s.service)
 		return p
 	}
@@ -220,7 +220,8 @@ func TestRealClientsAreSeenAndMoved(t *testing.T) {
 	})
 	w.run("clean stop", func(w site) {
 		suite.Full.Require(w)
-		w.newShop("stopped", programs).testCleanStop()
+		// Java keeps both its connection and its address, so only a fixed drain covers it.
+		w.newShop("stopped", programs, "--drain", "35s").testCleanStop()
 	})
 }
 

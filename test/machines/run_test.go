@@ -33,6 +33,11 @@ func TestMachinesRegisterTheirPrograms(t *testing.T) {
 	w := newSite(empty, world.Region{Name: "west"})
 	group := w.groupToken(loopback, 100)
 	w.run("a program is withdrawn before it is stopped", func(w site) { withdrawsFirst(w, group) })
+	w.run("a draining server is the last resort, and does not wait for clients that have no other", func(w site) { staysTheLastResort(w, group) })
+	w.run("only new connections prolong a drain", func(w site) { waitsOnlyForNewConnections(w, group) })
+	w.run("a container drains on its stop signal, and stops in time", func(w site) { fitsAContainersStop(w, group) })
+	w.run("all connections are closed after the deadline", func(w site) { closesAllAfterTheDeadline(w, group) })
+	w.run("a program behaves as it does alone", func(w site) { behavesAsWithoutRun(w, group) })
 	w.run("a program gets signals, streams and its exit code, but not the token", func(w site) { passesOn(w, group) })
 	w.run("a program that does not stop is killed", func(w site) { killsInTheEnd(w, group) })
 	w.run("a server behind a wrapper script gets time to stop", func(w site) { waitsForWrapped(w, group) })
@@ -56,7 +61,7 @@ func withdrawsFirst(w site, group string) {
 	cmd := w.command("run", group, w.serverArgs("shop/web", ip, "--ip", ip, "--drain", "1h")...)
 	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+manager.LocalAddr().String())
 	patient := w.start(ip, cmd)
-	usual := w.startServer(group, "shop/web")
+	usual, other := w.startServer(group, "shop/web"), w.startServer(group, "shop/web")
 	for state := ""; !strings.Contains(state, "READY=1"); {
 		buffer := make([]byte, 4096)
 		n, _, err := manager.ReadFrom(buffer)
@@ -64,12 +69,12 @@ func withdrawsFirst(w site, group string) {
 		state = string(buffer[:n])
 	}
 	w.Must(patient.serves())
-	w.answers("shop/web", patient, usual)
+	w.answers("shop/web", patient, usual, other)
 
 	began := time.Now()
 	usual.Signal(syscall.SIGTERM)
 	patient.Signal(syscall.SIGTERM)
-	w.answers("shop/web")
+	w.answers("shop/web", other)
 	usual.AwaitExit("signal: terminated")
 	if took := time.Since(began); took < 2*time.Second {
 		w.Errorf("expected the program to run for the DNS TTL and a second, found %v", took)
@@ -202,17 +207,11 @@ func isAJob(w site, group string) {
 }
 
 func reapsAsInit(w site, group string) {
-	unshare := []string{"unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"}
-	if out, err := exec.Command(unshare[0], append(unshare[1:], "true")...).CombinedOutput(); err != nil {
-		w.Skipf("no PID namespace here: %v %s", err, out)
-	}
 	run := runShell(w, group, "shop/init", []string{"--check", "none", "--drain", "0s"}, `
 		orphan=$(sleep 0.1 >/dev/null & echo $!)
 		while [ -e /proc/$orphan ]; do sleep 0.05; done
 		trap 'exit 9' TERM; kill -TERM 1; while :; do sleep 0.05; done`)
-	cmd := exec.Command(unshare[0], append(unshare[1:], run.Args...)...)
-	cmd.Env = run.Env
-	w.start("", cmd).AwaitExit("exit status 9")
+	w.start("", w.inContainer(run)).AwaitExit("exit status 9")
 }
 
 func followsDirectory(w site, group string) {

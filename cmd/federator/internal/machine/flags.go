@@ -58,7 +58,7 @@ func (f *sharedFlags) register(cmd *cobra.Command) {
 	flags.DurationVar(&f.drain, "drain", -1, "how long clients get to move after the endpoint is withdrawn")
 	flags.StringVar(&f.log.Level, "log-level", "", "debug, info, warn or error (default: info, or warn without a service)")
 	flags.StringVar(&f.log.Format, "log-format", "text", "text or json")
-	usage.DescribeDefaults(flags, map[string]string{"drain": "until the calls have stopped, from 6s to 40s"})
+	usage.DescribeDefaults(flags, map[string]string{"drain": "6s, and outside a container up to 40s while clients connect"})
 	usage.Within(cmd, "drain", &f.drain, 0, time.Hour)
 	for _, name := range serviceFlagNames {
 		usage.Exclusive(cmd, "file", name)

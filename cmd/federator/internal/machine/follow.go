@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// crashTimeout is how long the command waits to withdraw the endpoint of a program that has exited by itself.
-	crashTimeout = 2 * time.Second
+	// exitTimeout is how long the command waits for the replicas once its program has exited.
+	exitTimeout = 2 * time.Second
 	// daemonStart is the time within which a server that exits successfully has probably started a daemon.
 	daemonStart = 10 * time.Second
 )
@@ -32,23 +32,27 @@ func (f *runFlags) follow(ctx context.Context, s *session, p *program.Program, s
 			stopWith = syscall.SIGTERM
 		case signal := <-signals:
 			cancelsQuery := interactive && signal == syscall.SIGINT
-			if program.IsStop(signal) && !cancelsQuery {
+			if f.isStop(signal, p) && !cancelsQuery {
 				stopWith = signal
 			} else {
 				p.Signal(signal)
 			}
 		}
 	}
-	drain := f.drain
-	if refusal != nil {
-		drain = noDrain // the registration never completed, so do not wait for clients
-	}
 	if f.stopSignal != 0 { // --stop-signal was passed
 		stopWith = f.stopSignal
 	}
-	drainWhileRunning(ctx, s, drain, p, signals)
+	if refusal == nil { // otherwise the registration never completed, so no client needs to move
+		f.drainWhileRunning(ctx, s, p, signals)
+	}
 	f.stop(ctx, s, p, stopWith, signals)
+	s.withdraw(ctx)
 	return refusal
+}
+
+// isStop reports whether a signal asks the program to stop. Docker sends the one that the image declares.
+func (f *runFlags) isStop(signal os.Signal, p *program.Program) bool {
+	return program.IsStop(signal) || signal == cmp.Or(f.stopSignal, p.GracefulSignal())
 }
 
 // afterExit cleans up after a program that has ended by itself.
@@ -61,10 +65,8 @@ func (f *runFlags) afterExit(ctx context.Context, s *session, p *program.Program
 	if p.Exit().Code() == 0 && probablyDaemon {
 		s.log.Warn("the program has exited, which ends this command; if it starts a daemon, make that stay in the foreground")
 	}
-	withdrawing, cancel := context.WithTimeout(ctx, crashTimeout)
-	defer cancel()
 	s.crash = p.Exit().Crash()
-	s.withdraw(withdrawing, noDrain)
+	s.withdraw(ctx)
 	stopping, cancel := context.WithTimeout(ctx, f.stopTimeout)
 	defer cancel()
 	awaitLeftovers(stopping, s, p, signals)
@@ -74,7 +76,8 @@ func (f *runFlags) afterExit(ctx context.Context, s *session, p *program.Program
 func (f *runFlags) stop(ctx context.Context, s *session, p *program.Program, stopWith os.Signal, signals <-chan os.Signal) {
 	ctx, cancel := context.WithTimeout(ctx, f.stopTimeout)
 	defer cancel()
-	p.Signal(stopWith)
+	s.beginStop()
+	p.Stop(stopWith)
 	for timeout := ctx.Done(); ; {
 		select {
 		case <-p.Done():
@@ -123,13 +126,13 @@ func untilStopSignal(ctx context.Context, signals <-chan os.Signal) (_ context.C
 
 // drainWhileRunning withdraws the endpoint and waits for clients to move. A second stop signal ends the wait,
 // and so does the program's exit.
-func drainWhileRunning(ctx context.Context, s *session, drain time.Duration, p *program.Program, signals <-chan os.Signal) {
+func (f *runFlags) drainWhileRunning(ctx context.Context, s *session, p *program.Program, signals <-chan os.Signal) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	drained := make(chan struct{})
 	go func() {
 		defer close(drained)
-		s.withdraw(ctx, drain)
+		s.drain(ctx, f.drain)
 	}()
 	for exited := p.Done(); ; {
 		select {
@@ -138,9 +141,9 @@ func drainWhileRunning(ctx context.Context, s *session, drain time.Duration, p *
 		case <-exited:
 			exited = nil
 			s.log.Warn("the program exited before its clients had moved; under systemd, set KillMode=mixed")
-			defer time.AfterFunc(crashTimeout, cancel).Stop() // the withdrawal may still be on its way
+			cancel()
 		case signal := <-signals:
-			if program.IsStop(signal) {
+			if f.isStop(signal, p) {
 				cancel()
 			} else {
 				p.Signal(signal)

@@ -77,10 +77,12 @@ func (a *app) register(ctx context.Context, f *registerFlags) error {
 	s.start(ctx)
 	select {
 	case <-ctx.Done(): // a second signal ends the process at once
-		s.withdraw(context.WithoutCancel(ctx), f.drain)
+		ctx = context.WithoutCancel(ctx)
+		s.drain(ctx, f.drain)
+		s.withdraw(ctx)
 		return nil
 	case err := <-s.refused: // the replicas refused the first registration, so no client needs to move
-		s.withdraw(ctx, noDrain)
+		s.withdraw(ctx)
 		return err
 	}
 }

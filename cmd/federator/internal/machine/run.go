@@ -42,10 +42,10 @@ func (a *app) runCmd() *cobra.Command {
 		Long: `Start a program, and register its endpoint once its health check passes. The machine needs
 a token from "federator svid token create", and no agent.
 
-On SIGTERM or SIGINT, the command withdraws the endpoint, waits for clients to move, and
-then passes the signal on. A second signal skips the wait. All other signals, the standard
-streams and the exit code are the program's. The program keeps running while the replicas
-are down.`,
+On SIGTERM, SIGINT or the --stop-signal, the command withdraws the endpoint, waits for
+clients to move, and then passes the signal on. A second signal skips the wait. Other
+signals, the standard streams and the exit code are the program's. The program keeps
+running while the replicas are down.`,
 		Example: `  federator run --service shop/checkout --port http=8080 --check http:/healthz -- ./server
   sudo federator run --mesh --user checkout --service shop/checkout --port http=8080 -- ./server
   sudo federator run --mesh -- curl http://checkout.shop.svc.clusterset.local:8080/`,
@@ -96,8 +96,8 @@ func (a *app) run(ctx context.Context, f *runFlags, args []string) error {
 
 // supervise runs the program to its end, and returns how it ended.
 func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (program.Exit, error) {
-	signals, stopSignals := program.Signals()
-	defer stopSignals()
+	signals := program.NewSignals()
+	defer signals.Close()
 	s, err := a.prepareRun(f, args[0])
 	if err != nil {
 		return program.Exit{}, err
@@ -110,7 +110,12 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	cmd := program.Command(args, s.config.Checks.Env, s.config.Checks.User)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.In, a.Out, a.Err
 	// Orphaned is the signal that the program gets if this process is killed.
-	options := program.Options{Start: (*exec.Cmd).Start, Keyboard: f.keyboard(), Orphaned: syscall.SIGTERM}
+	options := program.Options{Start: (*exec.Cmd).Start, Signals: signals, Keyboard: f.keyboard(), Orphaned: syscall.SIGTERM}
+	for _, service := range s.services {
+		for _, port := range service.Ports {
+			options.Ports = append(options.Ports, port.Number)
+		}
+	}
 	var sidecar *mesh.Sidecar
 	if !f.mesh.enabled {
 		err = s.verify(ctx) // fails early if the token is refused, or does not allow the services
@@ -133,10 +138,10 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 	}
 	ctx = context.WithoutCancel(ctx) // from here on, follow handles stop signals, and withdraws the endpoint first
 	s.start(ctx)
-	err = f.follow(ctx, s, p, signals)
+	err = f.follow(ctx, s, p, signals.C)
 	p.Close()
 	if err == nil && sidecar != nil {
-		err = f.flush(ctx, sidecar, p.Exit(), signals)
+		err = f.flush(ctx, sidecar, p.Exit(), signals.C)
 	}
 	return p.Exit(), err
 }
@@ -161,7 +166,7 @@ func (f *runFlags) flush(ctx context.Context, sidecar *mesh.Sidecar, exit progra
 	if terminated := (program.Exit{Signal: syscall.SIGTERM}); exit.Code() == 0 || exit.Code() == terminated.Code() {
 		return sidecar.Flush(ctx, f.stopTimeout)
 	}
-	if err := sidecar.Flush(ctx, min(f.stopTimeout, crashTimeout)); err != nil {
+	if err := sidecar.Flush(ctx, min(f.stopTimeout, exitTimeout)); err != nil {
 		return ExitError{Code: exit.Code(), Cause: err}
 	}
 	return nil

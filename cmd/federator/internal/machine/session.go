@@ -30,14 +30,17 @@ const (
 	leastCacheTime = 5 * time.Second
 	// maxDefaultDrain covers the 30 s for which a JVM keeps an address, and stays within a service manager's stop timeout.
 	maxDefaultDrain = 40 * time.Second
-	noDrain         = 0
+	// maxContainerDrain leaves the program 4 s of the 10 s after which Docker kills a container.
+	maxContainerDrain = 6 * time.Second
+	// lastServerDrain is that of a service's last server. In a rolling restart, the previous one may be about to register again.
+	lastServerDrain = 2 * time.Second
 	// refreshInterval is the least time between two requests for the region's roots.
 	refreshInterval = 2 * time.Hour
 )
 
 // session is the registration of one command, from redeeming the token to withdrawing the endpoints.
 //
-// The commands run and register call start, and later withdraw. In between, a registrar runs the health checks, and a lease
+// The commands run and register call start, and later drain and withdraw. In between, a registrar runs the health checks, and a lease
 // client keeps the healthy endpoints registered at the replicas. The session also tells systemd (manager) when it is ready.
 type session struct {
 	enrollment registrar.Enrollment
@@ -69,7 +72,7 @@ type session struct {
 	ready            bool             // systemd has been told that the service is ready
 	everPublished    bool             // after that, a refusal no longer ends the command
 	replicasTimedOut bool             // replicaTimeout has passed since start
-	ended            bool             // withdraw has been called
+	ended            bool             // the stop has begun
 }
 
 func (a *app) newSession(f *sharedFlags, services []definition.Service, log *slog.Logger) (*session, error) {
@@ -259,50 +262,89 @@ func (s *session) notifyManager() {
 	}
 }
 
-// withdraw ends the registration, and waits for the drain time or until ctx ends. A negative drain selects the default,
-// which goes on while clients still call.
-func (s *session) withdraw(ctx context.Context, drain time.Duration) {
+// beginStop ends the checks. It may be called again.
+func (s *session) beginStop() {
 	s.mu.Lock()
+	repeated := s.ended
 	s.ended = true
 	s.mu.Unlock()
-	_ = s.manager.Stopping() // the status is only informational
-	s.stopChecks()
-	defer s.stopLeases()
-	if s.leases == nil { // the program is only a client, or the token was never redeemed
-		return
+	if !repeated {
+		_ = s.manager.Stopping() // the status is only informational
+		s.stopChecks()
 	}
-	s.leases.SetFailures(s.crashes())
+}
+
+// drain makes the endpoints the last resort of their services, and waits for a fixed time or until ctx ends. A negative time
+// selects the default, which depends on the clients.
+func (s *session) drain(ctx context.Context, fixed time.Duration) {
+	s.beginStop()
 	if !s.registered {
-		s.awaitCrashReport(ctx)
 		return
 	}
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
-	// Register an empty list of endpoints, and wait until the replicas confirm it.
-	err := errors.Join(s.leases.Set(nil), s.leases.Wait(limited))
-	isDefault := drain < 0
-	if isDefault {
-		status, _ := s.leases.Status()
-		drain = min(max(status.TTL, leastCacheTime)+drainMargin, maxDefaultDrain)
+	s.leases.SetFailures(nil)
+	endpoints, err := s.leases.Drain()
+	err = errors.Join(err, s.leases.Wait(limited))
+	least, limit := fixed, maxDefaultDrain
+	if program.IsEntryPoint() {
+		limit = maxContainerDrain
 	}
+	if fixed < 0 {
+		status, _ := s.leases.Status()
+		least = min(max(status.TTL, leastCacheTime)+drainMargin, limit)
+	}
+	moved := began.Add(least) // without a confirmation, the wait for the replicas counts toward the drain
 	switch {
 	case err != nil && ctx.Err() != nil:
 		s.log.Warn("not waiting for the replicas to confirm the withdrawal; they remove the endpoint when its lease ends at the latest")
 	case err != nil:
 		s.log.Warn("the replicas have not confirmed the withdrawal; they remove the endpoint when its lease ends", "error", err)
-		drain -= time.Since(began) // the wait for the replicas counts toward the drain
 	default:
-		s.log.Info("withdrawn", "drain", drain)
+		s.log.Info("withdrawn", "drain", least)
+		moved = time.Now().Add(least)
 	}
-	if !wait.For(ctx, drain) || !isDefault {
+	if fixed < 0 {
+		s.awaitClients(ctx, endpoints, moved, began.Add(limit))
+	} else {
+		wait.For(ctx, time.Until(moved))
+	}
+}
+
+// awaitClients waits until the clients of some endpoints should have moved, and from then on while any still opens connections.
+func (s *session) awaitClients(ctx context.Context, endpoints int, moved, deadline time.Time) {
+	for began := time.Now(); ; {
+		status, _ := s.leases.Status()
+		connecting := s.callers.StillConnecting(status.Last)
+		switch now := time.Now(); {
+		case len(status.Last) >= endpoints && now.Sub(began) >= lastServerDrain:
+			s.log.Info("not waiting for clients, because they have no other endpoint to move to")
+			return
+		case len(connecting) == 0 && (now.After(moved) || now.After(deadline)):
+			return
+		case now.After(deadline):
+			s.log.Warn("stopping although clients still connect; they have not resolved the name again",
+				"clients", connecting[:min(len(connecting), 10)])
+			return
+		case !wait.For(ctx, 50*time.Millisecond):
+			return
+		}
+	}
+}
+
+// withdraw ends the registration, and waits briefly for the replicas to confirm that.
+func (s *session) withdraw(ctx context.Context) {
+	s.beginStop()
+	defer s.stopLeases()
+	if s.leases == nil || !s.registered && s.crash == "" { // the replicas have nothing to learn
 		return
 	}
-	limited, cancel = context.WithDeadline(ctx, began.Add(maxDefaultDrain))
+	ctx, cancel := context.WithTimeout(ctx, exitTimeout)
 	defer cancel()
-	if calling := s.callers.AwaitQuiet(limited); len(calling) > 0 {
-		s.log.Warn("stopping although clients still call; they keep their connections, or do not resolve the name again",
-			"clients", calling[:min(len(calling), 10)])
+	s.leases.SetFailures(s.crashes())
+	if err := errors.Join(s.leases.Set(nil), s.leases.Wait(ctx)); err != nil && s.registered {
+		s.log.Warn("the replicas have not confirmed the stop; they remove the endpoint when its lease ends", "error", err)
 	}
 }
 
@@ -315,14 +357,4 @@ func (s *session) crashes() (failures []lease.Failure) {
 		failures = append(failures, lease.Failure{Service: service.Name, Reason: s.crash, Crashed: true})
 	}
 	return failures
-}
-
-// awaitCrashReport waits until the replicas know of a program that has crashed before it was registered, or until ctx ends.
-func (s *session) awaitCrashReport(ctx context.Context) {
-	if s.crash == "" {
-		return
-	}
-	if err := s.leases.Wait(ctx); err != nil {
-		s.log.Debug("could not tell the replicas that the program has crashed", "error", err)
-	}
 }
