@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -308,3 +309,19 @@ func (c *Conditions) Place(client netip.Addr, cluster string) (at Locality, netw
 
 // Regions returns the names of all known regions in order.
 func (c *Conditions) Regions() []string { return slices.Sorted(maps.Keys(c.Reach)) }
+
+// WithWithheld yields the endpoints with their health, and then those in maintenance.
+func (b *Backend) WithWithheld() iter.Seq2[*Endpoint, Health] {
+	return func(yield func(*Endpoint, Health) bool) {
+		for i := range b.Set.Endpoints {
+			if !yield(&b.Set.Endpoints[i], b.HealthOf(i)) {
+				return
+			}
+		}
+		for _, w := range b.Withheld {
+			if !yield(w.Endpoint, w.Health) {
+				return
+			}
+		}
+	}
+}

@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/deadnodes"
 	"github.com/federator/federator/mesh/eastwest"
+	"github.com/federator/federator/node/keeper"
 	"github.com/federator/federator/replica/kubecluster"
 	"github.com/federator/federator/replica/xdsserver"
 	"github.com/federator/federator/signals/health"
@@ -58,6 +59,8 @@ type featureParts struct {
 	kube      *kubecluster.Cluster // nil without Kubernetes
 	load      *loadreport.Service
 
+	nodes *keeper.Keeper
+
 	queues     callQueues
 	xds        *xdsserver.Port
 	publicZone *publicdns.Zone
@@ -65,7 +68,7 @@ type featureParts struct {
 
 func openFeatureParts(n *network) (*featureParts, error) {
 	r := &featureParts{network: n, signals: loadreport.NewStore(), queues: newCallQueues()}
-	return r, inOrder(r.openViews, r.openFailover, r.openKubernetes, r.openLoad, r.openXDS, r.openPublicZone)
+	return r, inOrder(r.openViews, r.openFailover, r.openKubernetes, r.openNodes, r.openLoad, r.openXDS, r.openPublicZone)
 }
 
 // openViews builds what follows only from the catalog and the other replicas.
@@ -153,6 +156,17 @@ func (r *featureParts) openKubernetes() (err error) {
 	})
 	r.arrivals.Unexported = r.kube.Unexported
 	return err
+}
+
+// openNodes builds the counterpart of the daemons on the nodes of the local Kubernetes cluster.
+func (r *featureParts) openNodes() error {
+	config := keeper.Config{Self: r.info.Replica, Catalog: r.catalog, Exchange: r.exchange, TTL: time.Duration(*r.cfg.DNS.TTL)}
+	if r.kube != nil {
+		config.Cluster = r.kube.Pods
+	}
+	r.nodes = keeper.New(config)
+	r.arrivals.Nodes = r.nodes.Arrivals
+	return nil
 }
 
 // clustersetIPs returns the addresses that a service has in the local Kubernetes cluster.

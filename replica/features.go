@@ -59,6 +59,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.history.Feature(r.catalog, r.clock.Now),
 		r.lookups.Feature(),
 		r.arrivals.Feature(),
+		r.nodes.Feature(),
 		connprobe.Feature(r.members, r.peers, r.cfg.Zone),
 		selfcheck.PauseFeature(&r.running, r.info.Replica, r.region, r.log),
 		r.settings.Feature(),

@@ -67,6 +67,7 @@ func (r *Replica) openDrills() error {
 		Callers:          ledger.NewReader(r.arrivals),
 		Tests:            testrequests.NewSender(r.catalog, r.clustersetIPs),
 		LookedUp:         r.lookedUp,
+		TryFromPods:      r.nodes.TryStandbys,
 		Polls:            r.outside.PollsOf,
 	}
 	return nil

@@ -89,11 +89,11 @@ func (c *callersWatch) addTo(e *drill.Evidence, w *callWatch, nameOf func(string
 	}
 	e.Ledger = c.ledger.Result()
 	for i := range e.Ledger.Entries {
-		if entry := &e.Ledger.Entries[i]; entry.Caller != "" {
-			entry.Caller = nameOf(entry.Caller)
-		}
-		if entry := &e.Ledger.Entries[i]; entry.Workload != "" {
-			entry.Workload = nameOf(entry.Workload)
+		entry := &e.Ledger.Entries[i]
+		for _, name := range []*string{&entry.Caller, &entry.Workload, &entry.Pod} {
+			if *name != "" {
+				*name = nameOf(*name)
+			}
 		}
 	}
 	if c.world == nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/membership"
@@ -93,6 +94,8 @@ type Runner struct {
 	// Tests sends the test requests of policies, and LookedUp has the services that were looked up in the region since a time.
 	Tests    *testrequests.Sender
 	LookedUp func(ctx context.Context, since time.Time) map[catalog.ServiceName][]string
+	// TryFromPods lets the pods that call a scope connect to its standbys, in this region and in the listed ones.
+	TryFromPods func(ctx context.Context, scope catalog.Scope, regions []string) []*nodespb.Failure
 	// Polls returns those of the DNS providers in a region.
 	Polls func(ctx context.Context, region string) outside.Polls
 

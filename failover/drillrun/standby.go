@@ -2,6 +2,7 @@ package drillrun
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/failover/drillrun/testrequests"
 	"github.com/federator/federator/failover/outside"
+	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/locality"
 )
@@ -47,8 +49,9 @@ func (t *standbyTests) follow(ctx context.Context, r *Runner, drills []catalog.D
 		case !isGuarded:
 		case result == nil && v.State == catalog.DrillPending:
 			result = &standbyResult{done: true}
-			if moved, _ := r.withTestRequests(v.Drill); len(moved)+len(r.withProviders(v.Drill)) > 0 {
-				result = t.start(func() []drill.Finding { return r.testStandbys(ctx, v.Drill, moved) })
+			if v.Kind == catalog.DrillEvacuate {
+				moved, _ := r.withTestRequests(v.Drill)
+				result = t.start(func() []drill.Finding { return r.testStandbys(ctx, v.Drill, moved, nil) })
 			}
 		case keepsUsersAway && isDue:
 			result = t.start(func() []drill.Finding { return r.testProviders(ctx, v.Drill) })
@@ -151,7 +154,7 @@ func (r *Runner) TestStandbys(ctx context.Context, d catalog.Drill) (findings []
 			Do:    "repeat this in region " + d.Scope.Region,
 		})
 	}
-	return append(r.testStandbys(ctx, d, tested), findings...)
+	return append(r.testStandbys(ctx, d, tested, during.Regions()), findings...)
 }
 
 // takesOver reports whether the local region gets traffic from the clients of a region.
@@ -162,8 +165,8 @@ func takesOver(s *catalog.Service, c *catalog.Conditions, from string) bool {
 }
 
 // testStandbys sends the services' test requests to where the clients of this region would go during a drill. It also
-// checks that the DNS providers reach another region.
-func (r *Runner) testStandbys(ctx context.Context, d catalog.Drill, services []*catalog.Service) []drill.Finding {
+// checks that the DNS providers reach another region, and that the calling pods of this region and of the listed ones can connect.
+func (r *Runner) testStandbys(ctx context.Context, d catalog.Drill, services []*catalog.Service, regions []string) []drill.Finding {
 	world := drill.World{Conditions: r.Catalog.Conditions(), Now: r.Catalog.Now()}
 	during := world.During(d, d.Forced)
 	services = services[:min(len(services), testrequests.MaxServices)]
@@ -176,7 +179,28 @@ func (r *Runner) testStandbys(ctx context.Context, d catalog.Drill, services []*
 			}
 		})
 	}
+	var blocked []drill.Finding
+	sending.Go(func() { blocked = r.testFromPods(ctx, d, regions) })
 	stranded := r.testProviders(ctx, d)
 	sending.Wait()
-	return slices.DeleteFunc(slices.Concat(findings, stranded), func(f drill.Finding) bool { return f.Code == "" })
+	return slices.DeleteFunc(slices.Concat(findings, blocked, stranded), func(f drill.Finding) bool { return f.Code == "" })
+}
+
+// testFromPods finds the pods that a NetworkPolicy or a firewall keeps from a standby. A replica's own test request would get through.
+func (r *Runner) testFromPods(ctx context.Context, d catalog.Drill, regions []string) (findings []drill.Finding) {
+	if d.Kind != catalog.DrillEvacuate {
+		return nil
+	}
+	for _, f := range r.TryFromPods(ctx, d.Scope, regions) {
+		why := "it is rejected"
+		if f.Result == nodespb.AttemptResult_ATTEMPT_RESULT_TIMED_OUT {
+			why = "no answer comes"
+		}
+		findings = append(findings, drill.Finding{
+			Code: drill.StandbyFails, Severity: drill.Blocks, Subject: "service " + f.Service, Count: 1,
+			Found: fmt.Sprintf("pod %s cannot connect to its standby in %s at %s: %s", f.Pod, f.Region, f.To, why),
+			Do:    "let the NetworkPolicies and firewalls of both clusters admit that connection",
+		})
+	}
+	return findings
 }

@@ -1,6 +1,7 @@
 package drillrun
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/failover/drillrun/testrequests"
+	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/test/support/must"
 )
@@ -48,6 +50,7 @@ func TestPlanTestsTheStandbyOrSaysThatItHasNot(t *testing.T) {
 			must.OK(t, c.Reset(catalog.Snapshot{Region: region, Version: catalog.Version{Epoch: 1, Seq: 1}, Records: records}, time.Now()))
 		}
 		r := &Runner{Proposer: Proposer{Catalog: c}, Tests: testrequests.NewSender(c, nil)}
+		r.TryFromPods = func(context.Context, catalog.Scope, []string) []*nodespb.Failure { return nil }
 		findings := r.TestStandbys(t.Context(), catalog.Drill{ID: "d", Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "west"}})
 		if got := lists.Map(findings, func(f drill.Finding) string { return f.Code }); !slices.Equal(got, []string{want}) {
 			t.Errorf("asked in %s: got %v, want %s", asked, findings, want)

@@ -55,7 +55,7 @@ func describeTraffic(e *pb.EvacuationInfo, look *ledger.Look, services []*catalo
 			unmeasured.Add(s.Name, *t.Limit)
 		}
 		for _, c := range t.Clients {
-			e.StillCalling = append(e.StillCalling, fmt.Sprintf("%s still calls %s in %s", c.Who(), s.Name, scope.Region))
+			e.StillCalling = append(e.StillCalling, fmt.Sprintf("%s still uses %s in %s", c.Who(), s.Name, scope.Region))
 		}
 		for _, c := range t.Missing {
 			e.StillCalling = append(e.StillCalling, fmt.Sprintf("%s stopped calling %s in %s, and has reached no other server",
@@ -63,11 +63,11 @@ func describeTraffic(e *pb.EvacuationInfo, look *ledger.Look, services []*catalo
 		}
 		for _, c := range t.Calls {
 			stay := c.Stay(c.To.Withdrawn.AsDuration())
-			text := fmt.Sprintf("%s still calls %s at %s in %s, %s", c.Who(), s.Name, c.To.Id, scope.Region, stay.How())
+			text := fmt.Sprintf("%s still calls %s at %s in %s, %s", c.Who(), s.Name, c.Where(), scope.Region, stay.How())
 			if !c.IsActive() {
 				stay.IsKept = true
 				text = fmt.Sprintf("%s keeps a connection to %s at %s in %s, which it last used %s ago",
-					c.Who(), s.Name, c.To.Id, scope.Region, brief.About(c.Ago().Round(time.Second)))
+					c.Who(), s.Name, c.Where(), scope.Region, brief.About(c.Ago().Round(time.Second)))
 			}
 			e.StillCalling = append(e.StillCalling, text)
 			e.Advice = lists.AppendNew(e.Advice, stay.Advice())

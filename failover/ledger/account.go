@@ -23,6 +23,8 @@ type Account struct {
 	Inside, Outside []Server
 	// Clients are the calls that sidecars, gateways and gRPC clients have reported, wherever they went.
 	Clients []*arrivalspb.Client
+	// Pods are the connections that the nodes of other callers have seen, wherever they went.
+	Pods []*arrivalspb.Client
 	// OnlyReporting is true if the service requires mTLS, so that no other client can call it.
 	OnlyReporting bool
 	// Silent are the regions whose clients' reports are missing.
@@ -77,7 +79,7 @@ func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
 		if b.Set == nil {
 			continue
 		}
-		note := func(e *catalog.Endpoint, health catalog.Health) {
+		for e, health := range b.WithWithheld() {
 			server := Server{
 				Name:   b.Set.Cluster + "/" + e.ID,
 				Report: l.Endpoint(b, e.ID),
@@ -92,15 +94,12 @@ func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
 				a.Outside = append(a.Outside, server)
 			}
 		}
-		for i := range b.Set.Endpoints {
-			note(&b.Set.Endpoints[i], b.HealthOf(i))
-		}
-		for _, w := range b.Withheld {
-			note(w.Endpoint, w.Health)
-		}
 		if a.HasQuery && b.Region != scope.Region && len(b.Set.Endpoints) > 0 {
 			a.Elsewhere[b.Region] = l.View.Load(s.Name, b.Region)
 		}
+	}
+	if !a.OnlyReporting {
+		a.Pods = l.Pods(s.Name)
 	}
 	if a.HasQuery {
 		a.Load = l.View.Load(s.Name, scope.Region)

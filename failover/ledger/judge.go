@@ -32,7 +32,7 @@ func (w *Watch) Obstacles() *Result {
 		switch {
 		case s.stays:
 			continue
-		case len(s.first.Inside) > 0 && Flaw(s.first.Inside) == nil && s.has(Machine):
+		case len(s.first.Inside) > 0 && Flaw(s.first.Inside) == nil && (s.has(Machine) || s.has(Pod)):
 			if !slices.ContainsFunc(s.first.Outside, isWatched) && s.hasMembers() {
 				r.Add(name, Limit{Code: StandbyUnseen})
 			}
@@ -42,12 +42,13 @@ func (w *Watch) Obstacles() *Result {
 		default:
 			r.Add(name, whyUnseen(s, Flaw(s.first.Inside)))
 		}
-		if !s.isTested && !s.has(Client) {
+		r.Add(name, w.silentNodes(s, func(looked time.Time) bool { return !looked.IsZero() })...)
+		if !s.isTested && !s.has(Client) && !s.has(Pod) {
 			r.Add(name, Limit{Code: NoTestRequest})
 		}
 		hold := w.Restored.Sub(w.Shifted)
 		for key, c := range s.callers {
-			if key.source == Machine && c.isMember && !c.mayLeave && w.Begun.Sub(wait.Latest(c.inside, c.outside)) > hold {
+			if key.source == Machine && c.isMember && !c.mayLeave && !c.isRelayed && w.Begun.Sub(wait.Latest(c.inside, c.outside)) > hold {
 				r.Entries = append(r.Entries, w.entry(name, key, c, Idle))
 			}
 		}
@@ -69,12 +70,14 @@ func (w *Watch) Result() *Result {
 		}
 		until, flaw := w.watchedUntil(s)
 		for key, c := range s.callers {
-			if c.isMember {
-				r.Entries = append(r.Entries, w.entry(name, key, c, w.fate(s, key, c, until, arrived)))
+			fate := w.fate(s, key, c, until, arrived)
+			if c.isMember && (!c.isRelayed || fate == Stayed || fate == Open) {
+				r.Entries = append(r.Entries, w.entry(name, key, c, fate))
 			}
 		}
+		r.Add(name, w.silentNodes(s, w.isFresh)...)
 		silent := slices.DeleteFunc(slices.Clone(s.last.Silent), func(region string) bool { return w.isFresh(w.heard[region]) })
-		isCovered := flaw == nil && s.has(Machine) || s.first.OnlyReporting && s.last.OnlyReporting && s.has(Client) && len(silent) == 0
+		isCovered := flaw == nil && (s.has(Machine) || s.has(Pod)) || s.first.OnlyReporting && s.last.OnlyReporting && s.has(Client) && len(silent) == 0
 		if before := s.first.Load.GetRequestsPerSecond(); before > 0 && s.kept == nil {
 			e := Entry{Service: name.String(), Source: Query, Fate: s.query.fate(&s.first), Before: before, After: s.query.gained}
 			if e.Fate == Stayed {
@@ -99,7 +102,7 @@ func (w *Watch) Result() *Result {
 		}
 		switch {
 		case s.stays || s.isAnswered:
-		case s.isTested || s.has(Client):
+		case s.isTested || s.has(Client) || s.has(Pod):
 			r.Add(name, Limit{Code: Unanswered})
 		default:
 			r.Add(name, Limit{Code: NoTestRequest})
@@ -117,15 +120,24 @@ func (w *Watch) fate(s *service, key callerKey, c *caller, until time.Time, arri
 		until = w.heard[key.region]
 		seenUntil = until
 	}
+	if key.source == Pod {
+		until = w.nodesUntil()
+		seenUntil = until
+	}
+	isUnanswered := c.unansweredUntil.Sub(c.unansweredFrom) >= unansweredFor
 	// A caller may leave late, because its cache explains the delay, if it is then quiet for longer than it usually is.
 	isLate := c.inside.After(w.Deadline)
 	hasLeft := until.Sub(c.quietFrom) >= c.patience && c.inside.Before(w.Deadline.Add(arrivals.LongestCache))
 	isOverdue := c.overdue > 0 && seenUntil.Sub(wait.Latest(c.quietFrom, c.outside)) >= c.overdue
 	switch {
+	case isUnanswered && !c.arrived && c.outside.Before(c.unansweredFrom):
+		return Vanished
 	case isLate && !hasLeft:
 		return Stayed
 	case c.open > 0:
 		return Open
+	case isUnanswered:
+		return Failing
 	case c.mayLeave && slices.ContainsFunc(c.workloads, func(name string) bool { return arrived[name] }):
 		return Arrived
 	case c.arrived && c.after >= 0 && c.after < arrivedBytes*c.before:
@@ -146,6 +158,11 @@ func (w *Watch) entry(name catalog.ServiceName, key callerKey, c *caller, fate F
 	e := Entry{Service: name.String(), Source: key.source, Caller: key.name, Region: key.region, Fate: fate, Before: c.before, After: max(0, c.after)}
 	if key.source == Machine && len(c.workloads) == 1 {
 		e.Workload = c.workloads[0]
+	}
+	if key.source == Pod {
+		e.Pod = c.pod
+	} else if c.isRelayed {
+		e.Workload = c.pod
 	}
 	if !c.inside.IsZero() {
 		e.Last = new(catalog.Duration(c.inside.Sub(w.Shifted).Round(time.Second)))
@@ -248,6 +265,12 @@ func (s *service) has(source Source) bool {
 	return false
 }
 
+// hasMembers reports whether the scope has a caller whose arrival only a server can show.
 func (s *service) hasMembers() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(s.callers)), func(c *caller) bool { return c.isMember })
+	for key, c := range s.callers {
+		if key.source == Machine && c.isMember && !c.isRelayed {
+			return true
+		}
+	}
+	return false
 }

@@ -27,6 +27,7 @@ type Source string
 const (
 	Machine Source = "machine" // a server's machine, which sees addresses and bytes
 	Client  Source = "client"  // the caller itself, which is a sidecar, a gateway or a gRPC client
+	Pod     Source = "pod"     // the node of a calling pod, which sees its connections
 	Query   Source = "query"   // a load query, which sees the requests of all callers together
 )
 
@@ -56,12 +57,14 @@ func (f Fate) IsAgainst() bool { return f == Vanished || f == Stayed }
 type Entry struct {
 	Service string `json:"service"`
 	Source  Source `json:"source"`
-	// Caller is the address that a machine saw, and Workload the only service there. For a client, Caller is its workload, and
+	// Caller is the address that a machine saw, and Workload the only service there. For a client or a pod, Caller is its workload, and
 	// Region its region. A query has neither.
 	Caller   string `json:"caller,omitempty"`
 	Workload string `json:"workload,omitempty"`
 	Region   string `json:"region,omitempty"`
-	Fate     Fate   `json:"fate"`
+	// Pod is one of the workload's pods, and the one that has stayed if any has.
+	Pod  string `json:"pod,omitempty"`
+	Fate Fate   `json:"fate"`
 	// Last is the time from the end of the ramp to its last call in the scope. It is negative if that came earlier.
 	Last *catalog.Duration `json:"last,omitempty"`
 	// IsLate is true if that was after the objective.
@@ -88,6 +91,7 @@ const (
 	ReportEnded    Code = "report-ended"
 	StandbyUnseen  Code = "standby-unseen"
 	RegionSilent   Code = "region-silent"
+	NodeSilent     Code = "node-silent"
 	NoCallers      Code = "no-callers"
 	NoResult       Code = "no-result"
 	ZeroLoad       Code = "zero-load"

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/telemetry/arrivals"
 	"github.com/federator/federator/telemetry/callgraph"
 )
 
@@ -45,6 +46,8 @@ func (e Entry) Who() string {
 	switch {
 	case e.Source == Query:
 		return "all callers, by the load query"
+	case e.Source == Pod:
+		return arrivals.PodName(e.Pod, e.Caller) + " in " + e.Region
 	case e.Source == Client:
 		if name, ok := callgraph.Workload(e.Caller); ok {
 			return name.String() + " in " + e.Region
@@ -80,6 +83,8 @@ func (e Entry) Describe(place string) string {
 		return fmt.Sprintf("%s still had an open connection to %s", who, callee)
 	case e.Fate == Thinned:
 		return fmt.Sprintf("%s left %s, but only %.0f %% of its bytes arrived elsewhere", who, callee, 100*e.After/e.Before)
+	case e.Fate == Failing && e.Source == Pod:
+		return fmt.Sprintf("%s left %s, but some of its connections got no answer elsewhere", who, callee)
 	case e.Fate == Failing:
 		return fmt.Sprintf("%s left %s, but none of its calls succeeded", who, callee)
 	case e.Fate == Unknown:
@@ -99,8 +104,8 @@ func (e Entry) Describe(place string) string {
 
 func (e Entry) advice() string {
 	switch {
-	case e.Fate == Vanished || e.Fate == Thinned:
-		return "see whether the firewalls, routes and load balancers of the remaining servers admit these callers"
+	case e.Fate == Vanished || e.Fate == Thinned || e.Fate == Failing && e.Source == Pod:
+		return "see whether the firewalls, NetworkPolicies, routes and load balancers of the remaining servers admit these callers"
 	case e.Fate == Idle && e.Source == Machine:
 		return "hold for longer than these callers pause, or list those that need no failover under ignoreCallers in the ResolutionPolicy"
 	case e.Stay != nil && e.Fate == Open:
@@ -134,7 +139,8 @@ func (l Limit) Clause() string {
 		return unseen + "no machine reports the connections; start the servers with the command run or register, " +
 			"set capacity.load in the ResolutionPolicy, or require mTLS"
 	case UnseenPods:
-		return unseen + "nothing counts the calls to the pods; set capacity.load in the ResolutionPolicy, or require mTLS"
+		return unseen + "no daemon watches the pods; add it with install --node-daemon, " +
+			"set capacity.load in the ResolutionPolicy, or require mTLS"
 	case Uncounted:
 		return "the requests are not counted, because machines see only connections"
 	case Blind:
@@ -147,6 +153,8 @@ func (l Limit) Clause() string {
 		return unseen + "the reports of " + names + " ended or had a gap during the drill"
 	case RegionSilent:
 		return unseen + "the reports of the clients in " + names + " are missing; see federator check"
+	case NodeSilent:
+		return unseen + "the daemon of node " + names + " has no recent report; see federator check"
 	case StandbyUnseen:
 		return "no server outside the scope reports its callers; start those with the command run or register too"
 	case NoCallers:

@@ -15,7 +15,7 @@ type Traffic struct {
 	Requests, Open           float64
 	KnowsRequests, KnowsOpen bool
 	Limit                    *Limit
-	// Calls are the callers that machines see calling or connected, and Clients those that report calls themselves.
+	// Calls are the callers that machines see calling or connected, and Clients those that report calls themselves, or whose nodes do.
 	Calls   []arrivals.Call
 	Clients []Entry
 	// Missing are the callers that used the scope until it was withdrawn, and that no other server has seen since.
@@ -33,6 +33,12 @@ func (l *Look) Traffic(s *catalog.Service, scope catalog.Scope) (t Traffic) {
 		t.Requests += row.Requests
 		t.Open += row.Open
 		if e := (Entry{Source: Client, Caller: row.Caller, Region: row.ClientRegion}); !slices.Contains(t.Clients, e) {
+			t.Clients = append(t.Clients, e)
+		}
+	}
+	for _, row := range a.Pods { // its server counts the connections
+		e := Entry{Source: Pod, Caller: row.Caller, Pod: row.Pod, Region: row.ClientRegion}
+		if row.Requests+row.Open > 0 && scope.Contains(row.Region, row.Cluster, row.Zone) && !slices.Contains(t.Clients, e) {
 			t.Clients = append(t.Clients, e)
 		}
 	}
@@ -77,7 +83,7 @@ func (l *Look) missing(a Account, scope catalog.Scope) (missing []arrivals.Call)
 		withdrawn := c.To.Withdrawn.AsDuration() + c.To.Age.AsDuration()
 		ago, isSeen := elsewhere[c.Address]
 		hasLeft := c.To.Withdrawn != nil && !c.IsActive() && c.Open == 0 && c.Ago() < withdrawn+c.Patience()
-		if hasLeft && !isSettled[c.Address] && (!isSeen || ago > withdrawn) && !mayLeave(l.Behind(c), scope) {
+		if hasLeft && !isSettled[c.Address] && (!isSeen || ago > withdrawn) && !mayLeave(l.Behind(c), scope) && !l.IsRelayed(c) {
 			missing = append(missing, c)
 		}
 		isSettled[c.Address] = true // by its latest call

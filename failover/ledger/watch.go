@@ -55,6 +55,8 @@ type Watch struct {
 	leaving map[catalog.ServiceName]bool
 	// heard is when the reports of each region's clients were last complete.
 	heard map[string]time.Time
+	// nodes has the time of the last look of each Kubernetes node's daemon, which is zero if it has reported none.
+	nodes map[string]time.Time
 	// unexported are the Kubernetes Services in the scope that do not fail over.
 	unexported []string
 }
@@ -85,7 +87,7 @@ type server struct {
 	hasGap bool
 }
 
-// callerKey is an address as a machine sees it, or a SPIFFE ID in the region of its reports.
+// callerKey is an address as a machine sees it, or a SPIFFE ID or a workload in the region of its reports.
 type callerKey struct {
 	source       Source
 	name, region string
@@ -109,6 +111,12 @@ type caller struct {
 	// before is its rate at the beginning, and after its highest rate outside the scope once the averages had followed, or -1.
 	before, after float64
 	stay          arrivals.Stay
+	// isRelayed is true for an address whose arrival the caller's own node shows. pod names the pod that matters most of a workload,
+	// or the one at an address.
+	isRelayed bool
+	pod       string
+	// Connections of its pods went unanswered outside the scope between these times.
+	unansweredFrom, unansweredUntil time.Time
 }
 
 // NewWatch returns a watch of the services that have endpoints in a scope. workloads returns the services that a SPIFFE ID serves.
@@ -120,6 +128,7 @@ func NewWatch(scope catalog.Scope, t Times, services []*catalog.Service, workloa
 		services:  map[catalog.ServiceName]*service{},
 		leaving:   map[catalog.ServiceName]bool{},
 		heard:     map[string]time.Time{},
+		nodes:     map[string]time.Time{},
 	}
 	for _, s := range services {
 		if scope.Concerns(s.Name) && slices.ContainsFunc(locality.AllBackends(s), scope.Touches) {
@@ -153,6 +162,7 @@ func (w *Watch) Note(look *Look, services []*catalog.Service) {
 			w.heard[region] = look.At
 		}
 	}
+	w.noteNodes(look)
 	if unexported := look.Unexported(w.scope); len(unexported) > 0 {
 		w.unexported = unexported
 	}
@@ -174,6 +184,7 @@ func (w *Watch) Note(look *Look, services []*catalog.Service) {
 		w.noteServers(s, look.At, isFirst)
 		w.noteMachines(s, look, isFirst)
 		w.noteClients(s, look, isFirst)
+		w.notePods(s, look, isFirst)
 		s.query.note(&s.first, &s.last, w.Times, look.At)
 	}
 }
@@ -242,6 +253,10 @@ func (w *Watch) noteMachines(s *service, look *Look, isFirst bool) {
 	sums := map[*caller]sum{}
 	note := func(call arrivals.Call) (c *caller, at time.Time) {
 		c = s.caller(callerKey{source: Machine, name: call.Address})
+		if look.IsRelayed(call) {
+			c.isRelayed = true
+			c.pod = cmp.Or(call.Service, c.pod)
+		}
 		if residents := look.Behind(call); len(residents) > 0 {
 			c.workloads = lists.Map(residents, func(r arrivals.Resident) string { return r.Service.String() })
 			c.mayLeave = mayLeave(residents, w.scope)

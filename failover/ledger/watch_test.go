@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/federator/federator/catalog"
@@ -111,6 +112,29 @@ func client(region string, from, until int, succeeds bool) source {
 	}
 }
 
+// node is that of the calling pods in west, which masquerades them. Its daemon reports until a second.
+func node(until int) source {
+	return func(list *arrivalspb.ArrivalList, now int) {
+		n := &arrivalspb.Node{Region: "west", Cluster: "west", Name: "n1", Addresses: []string{nodeAddress}, Age: seconds(max(0, now-until))}
+		list.Nodes = append(list.Nodes, n, &arrivalspb.Node{Region: "west", Cluster: "west", Name: "n1"}) // as another replica lists it
+	}
+}
+
+const podAddress, nodeAddress = "10.1.7.7", "192.168.0.1"
+
+// pod is one of the workload shop/job, whose connections go to a region between two seconds.
+func pod(region string, from, until int, c *arrivalspb.Client) source {
+	return func(list *arrivalspb.ArrivalList, now int) {
+		if now >= from && now < until {
+			row := &arrivalspb.Client{
+				Caller: "shop/job", Pod: "shop/job-1", Address: podAddress, ClientRegion: "west", Service: web.String(), Region: region, Cluster: region,
+			}
+			proto.Merge(row, c)
+			list.Pods = append(list.Pods, row)
+		}
+	}
+}
+
 type drill struct {
 	sources        []source
 	mTLS, hasQuery bool
@@ -184,11 +208,25 @@ func TestResult(t *testing.T) {
 	queries := func(sources ...source) drill { return drill{sources: sources, hasQuery: true} }
 	secured := func(sources ...source) drill { return drill{sources: sources, mTLS: true} }
 	leaves, arrives := client("west", longAgo, 0, true), client("east", 0, always, true)
+	connects, keeps := &arrivalspb.Client{Requests: 10, HasSucceeded: true, IsSteady: true}, &arrivalspb.Client{Open: 1, HasSucceeded: true}
+	waits := &arrivalspb.Client{Requests: 10, Unanswered: 5}
+	podLeaves := func(more ...source) drill {
+		return drill{sources: append([]source{both, inWest(podAddress, 1), pod("west", longAgo, 7, connects)}, more...), isUntested: true}
+	}
 	for name, c := range map[string]struct {
 		drill  drill
 		fates  []Fate
 		limits []Code
 	}{
+		"a masqueraded pod arrives":   {podLeaves(node(always), pod("east", 2, always, connects), inEast(nodeAddress, 2)), []Fate{Arrived}, nil},
+		"its connections are dropped": {podLeaves(node(always), pod("east", 2, always, waits)), []Fate{Vanished}, []Code{Unanswered}},
+		"its own node drops them":     {podLeaves(node(always)), []Fate{Vanished}, []Code{Unanswered}},
+		"some of them are dropped": {
+			podLeaves(node(always), pod("east", 2, always, connects), pod("east", 2, always, waits)), []Fate{Failing}, nil},
+		"its node falls silent": {podLeaves(node(20), pod("east", 2, 20, connects)), []Fate{Arrived}, []Code{NodeSilent}},
+		"a pod keeps its connection": {
+			with(both, node(always), inWest(podAddress, always), pod("west", longAgo, always, keeps)), []Fate{Stayed, Open}, nil},
+
 		"the caller follows":       {follows(), []Fate{Arrived}, nil},
 		"it caches for 30 s":       {with(both, inWest(plain, 30), inEast(plain, 31)), []Fate{Arrived}, nil},
 		"it never resolves again":  {with(both, inWest(plain, always)), []Fate{Stayed}, nil},

@@ -9,6 +9,7 @@ package podzones
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -200,4 +201,21 @@ func Label(s string) string {
 		return '-'
 	}, strings.ToLower(s))
 	return strings.Trim(s[:min(len(s), 63)], "-")
+}
+
+// NodeOf returns the node that has an address, or a pod with it. It returns "" if none has.
+func (x *Index) NodeOf(address netip.Addr) string {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	if users := x.users[address]; len(users) > 0 {
+		return users[len(users)-1].node
+	}
+	return ""
+}
+
+// Nodes returns the names of the cluster's nodes, in order.
+func (x *Index) Nodes() []string {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return slices.Sorted(maps.Keys(x.zones))
 }

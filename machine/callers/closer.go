@@ -23,6 +23,8 @@ const (
 	closeEvery, maxAttempts = 40 * time.Millisecond, 250
 	// A client that has come back keeps its new connection for half of the time since the closing began, within these limits.
 	minRespite, maxRespite = 3 * time.Second, time.Minute
+	// returnWithin is for how long after the return of the traffic a standby tries to close the connections that it has taken over.
+	returnWithin = 5 * time.Minute
 )
 
 // closer closes the kept connections of one endpoint, as a server's idle timeout would.
@@ -41,6 +43,8 @@ type closer struct {
 	// files has those of the connections that existed at searched. A search can take longer than the time between two lists.
 	files    map[uint32]sockets.File
 	searched time.Time
+	// openedFrom and openedUntil, if they are set, spare the connections that were opened at other times.
+	openedFrom, openedUntil time.Time
 	// err is why the last connection could not be closed.
 	err error
 }
@@ -52,8 +56,10 @@ type timedShare struct {
 
 // follow takes the current order, and the time for which resolvers keep an answer.
 func (c *closer) follow(o lease.Order, ttl time.Duration, now time.Time) {
-	if o.Close == 0 {
+	if o.Close == 0 && !c.isReturning(now) || o.Close > 0 && !c.openedFrom.IsZero() {
 		*c = closer{}
+	}
+	if o.Close == 0 {
 		return
 	}
 	if o.CloseAllAfter != c.allAfter {
@@ -69,15 +75,28 @@ func (c *closer) follow(o lease.Order, ttl time.Duration, now time.Time) {
 	}
 }
 
+// sendBack closes the connections that were opened since a time, once resolvers lead their clients home again.
+func (c *closer) sendBack(since time.Time, ttl time.Duration, now time.Time) {
+	*c = closer{orders: []timedShare{{now.Add(ttl), locality.Unit}}, openedFrom: since, openedUntil: now.Add(ttl)}
+}
+
+func (c *closer) isReturning(now time.Time) bool {
+	return !c.openedFrom.IsZero() && now.Sub(c.openedUntil) < returnWithin
+}
+
 // plan queues the connections that are old enough. It is called after each list.
 func (c *closer) plan(l *ledger, now time.Time) {
+	if !c.openedFrom.IsZero() && !c.isReturning(now) {
+		*c = closer{}
+	}
 	c.queue = nil
 	if c.share == 0 {
 		return
 	}
 	respite := min(max(now.Sub(c.began)/2, minRespite), maxRespite)
 	c.queue = slices.DeleteFunc(slices.Collect(maps.Values(l.connections)), func(k *connection) bool {
-		return k.opened.After(c.began) && now.Sub(k.opened) < respite
+		isSpared := !c.openedFrom.IsZero() && (k.opened.Before(c.openedFrom) || k.opened.After(c.openedUntil))
+		return isSpared || k.opened.After(c.began) && now.Sub(k.opened) < respite
 	})
 	slices.SortFunc(c.queue, func(a, b *connection) int { return cmp.Compare(b.Idle(), a.Idle()) })
 }
@@ -115,7 +134,7 @@ func (c *closer) step(l *ledger, now time.Time) (closed int) {
 		if l.connections[next.ID.Cookie()] == nil { // it has ended, or is ignored now
 			continue
 		}
-		current, err := sockets.Get(next.ID)
+		current, err := l.namespace.Get(next.ID)
 		if err != nil || current.State != sockets.Established {
 			delete(l.connections, next.ID.Cookie())
 			surplus--
@@ -125,14 +144,14 @@ func (c *closer) step(l *ledger, now time.Time) (closed int) {
 		isDue := next.doubt == noDoubt || c.isOverdue(next, now)
 		if isDue && c.searched.Before(next.noticed) {
 			c.searched = time.Now()
-			c.files = sockets.FindFiles()
+			c.files = l.namespace.FindFiles()
 			isDue = false // that takes a while, so the connection needs another look
 		}
 		if !isDue {
 			c.queue = append(c.queue, next)
 			continue
 		}
-		if c.err = closeConnection(current, c.files[current.Inode]); c.err == nil {
+		if c.err = closeConnection(l.namespace, current, c.files[current.Inode]); c.err == nil {
 			delete(l.connections, next.ID.Cookie())
 			closed++
 		}
@@ -140,9 +159,9 @@ func (c *closer) step(l *ledger, now time.Time) (closed int) {
 	return closed
 }
 
-func closeConnection(s sockets.TCP, f sockets.File) error {
+func closeConnection(n sockets.Namespace, s sockets.TCP, f sockets.File) error {
 	err := sockets.Shutdown(s, f)
-	if err != nil && sockets.Reset(s.ID) != nil {
+	if err != nil && n.Reset(s.ID) != nil {
 		return fmt.Errorf("the kernel forbids it (%w); start the program with the command run, or give federator CAP_NET_ADMIN", err)
 	}
 	return nil
@@ -156,7 +175,7 @@ func (c *closer) isOverdue(k *connection, now time.Time) bool {
 // leftOpen returns the callers with a connection that is due but in doubt, and the most lasting reason.
 func (c *closer) leftOpen(l *ledger) map[netip.Addr]arrivalspb.Doubt {
 	reasons := map[netip.Addr]arrivalspb.Doubt{}
-	if c.share == locality.Unit {
+	if c.share == locality.Unit && c.openedFrom.IsZero() {
 		for _, k := range l.connections {
 			if !k.opened.After(c.began) {
 				reasons[k.Remote.Addr()] = max(reasons[k.Remote.Addr()], k.doubt)

@@ -128,11 +128,25 @@ func TestLedgerRemembersTheCallersOfHours(t *testing.T) {
 
 func TestLedgerExcusesOnlyTheConnectionsOfCheckCommands(t *testing.T) {
 	l, own := newLedger(), netip.MustParseAddrPort("10.0.0.1:80")
-	l.excused = 1
-	for want := range 2 {
-		if l.end(sockets.TCP{Local: own, Remote: own, SegmentsReceived: 1}, time.Now()); len(l.peers) != want {
-			t.Errorf("expected %d callers, found %d", want, len(l.peers))
-		}
+	kubelet := netip.MustParseAddrPort("10.0.0.254:40000")
+	l.checksPerSecond = 1
+	l.checkers = []netip.Addr{kubelet.Addr()}
+	now := time.Now()
+	for second := range 100 {
+		now = now.Add(time.Second)
+		check := sockets.TCP{Local: own, Remote: []netip.AddrPort{own, kubelet}[second%2], SegmentsReceived: 1}
+		l.list([]sockets.TCP{check}[:second%2], now) // a list may catch it while it is open
+		l.list(nil, now)
+		l.end(check, now)
+	}
+	if len(l.peers) > 0 {
+		t.Errorf("the checks count as the callers %v", l.peers)
+	}
+	for range 10 {
+		l.end(sockets.TCP{Local: own, Remote: kubelet, SegmentsReceived: 1}, now)
+	}
+	if len(l.peers) != 1 {
+		t.Errorf("expected a caller beyond the rate of the checks, found %v", l.peers)
 	}
 }
 

@@ -31,14 +31,20 @@ const (
 
 // ledger has the connections and the callers of one endpoint.
 type ledger struct {
+	namespace   sockets.Namespace
 	connections map[uint64]*connection // by cookie
 	peers       map[netip.Addr]*peer
 	// ignored are the networks whose calls do not count.
 	ignored []netip.Prefix
 	// protocols has the declared protocol of each port.
 	protocols map[uint16]string
-	// excused is how many short connections from the machine itself may still be those of check commands.
-	excused float64
+	// Checks that cannot be marked connect checksPerSecond times, from the endpoint's own address or from one of checkers. excused is
+	// how many short connections could still be theirs at excusedAt.
+	checksPerSecond, excused float64
+	checkers                 []netip.Addr
+	excusedAt                time.Time
+	// glimpsed has the connections from those addresses that only the last list has had.
+	glimpsed map[uint64]bool
 	// restored is when the endpoint's last withdrawal ended.
 	restored time.Time
 }
@@ -136,12 +142,43 @@ func (l *ledger) end(s sockets.TCP, now time.Time) {
 	case known != nil && s.Received <= known.Received+farewellBytes:
 	case known == nil && s.Idle() > sampleEvery && p != nil && now.Sub(p.used.last) < s.Idle()+sameMoment:
 		// Its last call is counted. The last list lacked it, because it was being closed.
-	case known == nil && s.Remote.Addr() == s.Local.Addr() && l.excused >= 1 && !ownconn.IsMarked(s.SegmentSize):
-		l.excused--
+	case known == nil && l.mayBeCheck(s) && s.SegmentsReceived > 0 && l.excuse(now):
 	default:
 		l.observe(s, now)
 	}
 	delete(l.connections, s.ID.Cookie())
+}
+
+func (l *ledger) mayBeCheck(s sockets.TCP) bool {
+	isLocal := s.Remote.Addr() == s.Local.Addr() || slices.Contains(l.checkers, s.Remote.Addr())
+	return l.checksPerSecond > 0 && isLocal && !ownconn.IsMarked(s.SegmentSize)
+}
+
+// excuse reports whether one more short connection is within the rate of the checks.
+func (l *ledger) excuse(now time.Time) bool {
+	const slack = 1.5 // checks are not punctual
+	burst := 4*l.checksPerSecond + 2*math.Ceil(l.checksPerSecond)
+	l.excused = min(l.excused+slack*l.checksPerSecond*now.Sub(l.excusedAt).Seconds(), burst)
+	l.excusedAt = now
+	if l.excused < 1 {
+		return false
+	}
+	l.excused--
+	return true
+}
+
+// list takes all open connections. One that may be a check counts only when the next list has it too.
+func (l *ledger) list(open []sockets.TCP, now time.Time) {
+	glimpsed := map[uint64]bool{}
+	for _, s := range open {
+		if cookie := s.ID.Cookie(); l.mayBeCheck(s) && l.connections[cookie] == nil && !l.glimpsed[cookie] {
+			glimpsed[cookie] = true
+		} else {
+			l.observe(s, now)
+		}
+	}
+	l.glimpsed = glimpsed
+	l.forget(now)
 }
 
 func (l *ledger) peer(address netip.Addr, now time.Time) *peer {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -41,7 +40,7 @@ type Endpoint struct {
 	lease.Registration
 	// BehindNAT is true if the machine does not have the endpoint's address.
 	BehindNAT bool
-	// CommandsPerSecond is how often check commands run. Their connections cannot be marked.
+	// CommandsPerSecond is how often check commands or the kubelet's probes run. Their connections cannot be marked.
 	CommandsPerSecond float64
 }
 
@@ -52,8 +51,20 @@ type Leases interface {
 	SendArrivals(*arrivalspb.ArrivalList)
 }
 
-// Monitor watches the endpoints of one process.
+// Pod is where the endpoints of a pod are.
+type Pod struct {
+	Namespace sockets.Namespace
+	// Kubelet has the addresses from which probes come.
+	Kubelet []netip.Addr
+	// Pace returns the least time between two lists, which walk the sockets of the whole node. isMoving is true while the traffic
+	// of an endpoint is being moved.
+	Pace func(isMoving bool) time.Duration
+}
+
+// Monitor watches the endpoints of one process, or of one pod.
 type Monitor struct {
+	// pod is zero on a machine.
+	pod    Pod
 	leases Leases
 	log    *slog.Logger
 	wake   chan struct{}
@@ -73,6 +84,8 @@ type watched struct {
 	order  lease.Order
 	// withdrawn is since when clients are meant to stay away, or zero.
 	withdrawn time.Time
+	// tookOver is since when it takes the traffic of a drill or an evacuation that closes connections, or zero.
+	tookOver time.Time
 	// endsHere is true once a connection to the endpoint was seen to arrive in this network namespace.
 	endsHere bool
 	blind    string
@@ -86,6 +99,13 @@ type watched struct {
 // NewMonitor returns a monitor without endpoints.
 func NewMonitor(leases Leases, log *slog.Logger) *Monitor {
 	return &Monitor{leases: leases, log: log, wake: make(chan struct{}, 1)}
+}
+
+// NewPodMonitor returns a monitor for a pod, without endpoints.
+func NewPodMonitor(pod Pod, leases Leases, log *slog.Logger) *Monitor {
+	m := NewMonitor(leases, log)
+	m.pod = pod
+	return m
 }
 
 // Watch replaces the endpoints. It leaves out those with a sidecar, all of whose connections come from Envoy.
@@ -102,6 +122,10 @@ func (m *Monitor) Watch(endpoints []Endpoint) {
 			w.stopWatching()
 		}
 		w.Endpoint = e
+		w.namespace = m.pod.Namespace
+		w.checkers = m.pod.Kubelet
+		w.checksPerSecond = e.CommandsPerSecond
+		w.endsHere = w.endsHere || m.pod.Pace != nil
 		w.protocols = map[uint16]string{}
 		for _, p := range e.Ports {
 			w.protocols[p.Number] = access.DeclaredProtocol(p.Name, p.AppProtocol)
@@ -138,6 +162,9 @@ func (m *Monitor) Run(ctx context.Context) {
 			due = time.Time{}
 		case <-m.leases.OrdersChanged():
 			m.followOrders()
+			if m.pod.Pace != nil { // its next list may be minutes away
+				due = time.Time{}
+			}
 		case <-time.After(pause):
 		}
 	}
@@ -161,7 +188,7 @@ func (m *Monitor) subscribe(ctx context.Context) (all []uint16, failures map[*wa
 		if w.BehindNAT {
 			local = netip.Addr{}
 		}
-		endings, err := sockets.WatchEndings(local, ports)
+		endings, err := w.namespace.WatchEndings(local, ports)
 		if err != nil {
 			failures[w] = err
 			continue
@@ -211,7 +238,7 @@ func (m *Monitor) sample(ctx context.Context) time.Duration {
 	if len(ports) == 0 {
 		return reportIdleEvery
 	}
-	all, err := sockets.ListServed(ports)
+	all, err := m.pod.Namespace.ListServed(ports)
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -219,18 +246,13 @@ func (m *Monitor) sample(ctx context.Context) time.Duration {
 	for _, s := range all {
 		if s.State == sockets.Listen {
 			listening = append(listening, s.Local.Port())
-			continue
-		}
-		for _, w := range m.endpoints {
-			if w.serves(s) {
-				w.observe(s, now)
-			}
 		}
 	}
 	every := reportIdleEvery
+	isMoving := false
 	for _, w := range m.endpoints {
-		w.forget(now)
-		w.excused = min(w.excused+w.CommandsPerSecond*now.Sub(m.listed).Seconds(), 4*w.CommandsPerSecond+math.Ceil(w.CommandsPerSecond))
+		w.list(slices.DeleteFunc(slices.Clone(all), func(s sockets.TCP) bool { return s.State == sockets.Listen || !w.serves(s) }), now)
+		isMoving = isMoving || w.order.Share > 0 || w.order.TakesOver || w.closer.isReturning(now)
 		w.closer.plan(w.ledger, now)
 		w.noteWithdrawal(now)
 		if err != nil || w.unsubscribe == nil {
@@ -248,7 +270,11 @@ func (m *Monitor) sample(ctx context.Context) time.Duration {
 	if now.Sub(m.reported) >= every {
 		m.report(now)
 	}
-	return sampleEvery + time.Duration(len(all))*perConnection
+	pause := sampleEvery + time.Duration(len(all))*perConnection
+	if m.pod.Pace != nil {
+		pause = max(pause, m.pod.Pace(isMoving))
+	}
+	return pause
 }
 
 func (w *watched) hasPort(number uint16) bool {
@@ -285,7 +311,7 @@ func (w *watched) whyBlind(ctx context.Context, listening []uint16, err error) s
 			return fmt.Sprintf("port %d uses %s, and only TCP is seen", p.Number, p.Protocol)
 		}
 		if !slices.Contains(listening, p.Number) {
-			return fmt.Sprintf("nothing listens on port %d in the network namespace of federator", p.Number)
+			return fmt.Sprintf("nothing listens on port %d in the network namespace that federator watches", p.Number)
 		}
 	}
 	w.endsHere = w.endsHere || w.BehindNAT || len(w.peers) > 0 || sockets.EndsHere(ctx, w.Key().Endpoint)
@@ -335,6 +361,15 @@ func (m *Monitor) followOrders() {
 		}
 		w.noteWithdrawal(now)
 		w.closer.follow(w.order, ttl+ttlMargin, now)
+		switch {
+		case w.order.SendsBack && w.tookOver.IsZero():
+			w.tookOver = now
+		case !w.order.SendsBack && !w.tookOver.IsZero() && orders != nil:
+			if w.order.Close == 0 {
+				w.closer.sendBack(w.tookOver, ttl+ttlMargin, now)
+			}
+			w.tookOver = time.Time{}
+		}
 	}
 }
 

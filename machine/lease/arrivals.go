@@ -19,8 +19,11 @@ type Order struct {
 	Close uint32 `json:"close,omitempty"`
 	// CloseAllAfter is how long from now on a connection may stay because a call may be under way. Zero sets no limit.
 	CloseAllAfter time.Duration `json:"closeAllAfter,omitempty"`
-	// TakesOver is true if a drill may move the service's traffic here, so that a replica waits for the callers to arrive.
+	// TakesOver is true if a drill or an evacuation may move the service's traffic here, so that a replica waits for the callers to arrive.
 	TakesOver bool `json:"takesOver,omitempty"`
+	// SendsBack is true while it takes traffic whose kept connections were closed elsewhere. When that ends, the machine closes the
+	// connections that it has got meanwhile, or they would stay here for ever.
+	SendsBack bool `json:"sendsBack,omitempty"`
 	// Ignored are the networks whose connections are neither reported nor closed.
 	Ignored []netip.Prefix `json:"ignored,omitempty"`
 }

@@ -23,7 +23,7 @@ const (
 
 // noteArrivals keeps the encoded list of a machine's callers, which is decoded only when a reader asks.
 func (k *Keeper) noteArrivals(c *client, encoded []byte) {
-	orders := newOrders(k.Catalog, k.Self)
+	orders := NewOrders(k.Catalog, k.Self)
 	k.change(func(now time.Time) {
 		c.arrivals = encoded
 		c.arrived = now
@@ -80,10 +80,9 @@ func (k *Keeper) Arrivals(selects func(catalog.ServiceName) bool) (endpoints []*
 // sendOrders runs until ctx ends. It looks at the leases only while anything is taken out of service on purpose.
 func (k *Keeper) sendOrders(ctx context.Context) {
 	for wasActive := false; wait.Poll(ctx, orderEvery); {
-		c := k.Catalog.Conditions()
-		isActive := len(c.Evacuations)+len(c.Drills)+len(k.Catalog.ScopedEvacuations())+len(k.Catalog.Maintenance()) > 0
+		isActive := IsAnythingWithdrawn(k.Catalog)
 		if isActive || wasActive {
-			orders := newOrders(k.Catalog, k.Self)
+			orders := NewOrders(k.Catalog, k.Self)
 			k.change(func(time.Time) {
 				if k.table == nil {
 					return

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/machine/lease"
 )
 
-// orders tells machines what is taken out of service on purpose, at one moment. A failure or a detour never gives an order.
-type orders struct {
+// Orders tells machines and pods what is taken out of service on purpose, at one moment. A failure or a detour never gives an order.
+type Orders struct {
 	catalog *catalog.Catalog
 	self    catalog.Replica
 	cond    *catalog.Conditions
@@ -27,8 +28,9 @@ type serviceZone struct {
 	zone    string
 }
 
-func newOrders(c *catalog.Catalog, self catalog.Replica) *orders {
-	o := &orders{catalog: c, self: self, cond: c.Conditions(), byZone: map[serviceZone]lease.Order{}}
+// NewOrders returns the current ones for the endpoints of a replica's cluster.
+func NewOrders(c *catalog.Catalog, self catalog.Replica) *Orders {
+	o := &Orders{catalog: c, self: self, cond: c.Conditions(), byZone: map[serviceZone]lease.Order{}}
 	if len(o.cond.Drills) > 0 {
 		o.drills = c.Drills()
 	}
@@ -36,13 +38,13 @@ func newOrders(c *catalog.Catalog, self catalog.Replica) *orders {
 }
 
 // send gives a client its orders if they have changed. A client that has reported no callers gets none.
-func (o *orders) send(c *client) {
+func (o *Orders) send(c *client) {
 	if c.arrivals == nil {
 		return
 	}
 	next := []lease.Order{}
 	for _, e := range c.leases() {
-		if order := o.of(e.Registration); order.Share > 0 || order.TakesOver || len(order.Ignored) > 0 {
+		if order := o.Of(e.Registration, e.Key().Endpoint.String()); order.Share > 0 || order.TakesOver || len(order.Ignored) > 0 {
 			next = append(next, order)
 		}
 	}
@@ -52,7 +54,8 @@ func (o *orders) send(c *client) {
 	}
 }
 
-func (o *orders) of(r lease.Registration) lease.Order {
+// Of returns the order of the endpoint that has an ID in the catalog.
+func (o *Orders) Of(r lease.Registration, id string) lease.Order {
 	s := o.catalog.Service(r.Service)
 	if s == nil {
 		return lease.Order{}
@@ -63,13 +66,11 @@ func (o *orders) of(r lease.Registration) lease.Order {
 		o.byZone[serviceZone{r.Service, r.Zone}] = order
 	}
 	order.Key = r.Key()
-	isDrilled := slices.ContainsFunc(o.cond.Drills, func(d catalog.DrillInForce) bool { return d.Scope.Concerns(s.Name) })
-	order.TakesOver = order.Share == 0 && isDrilled
 	policy, _ := o.cond.Policy(s.Name)
 	order.Ignored = policy.IgnoredNetworks()
 	for _, b := range s.Backends {
 		for _, w := range b.Withheld {
-			if b.Set.Cluster == o.self.Cluster && w.Endpoint.ID == order.Key.Endpoint.String() {
+			if b.Set.Cluster == o.self.Cluster && w.Endpoint.ID == id {
 				for _, e := range w.Entries {
 					asks := e.CloseConnections || e.CloseAllAfter > 0 || policy.ClosesConnections()
 					take(&order, locality.Unit, asks && servesElsewhere(s), e.CloseAllAfter)
@@ -88,32 +89,36 @@ func servesElsewhere(s *catalog.Service) bool {
 }
 
 // ofZone leaves out the evacuations and the drills that a service ignores, because its clients would only come back.
-func (o *orders) ofZone(s *catalog.Service, zone string) (order lease.Order) {
+func (o *Orders) ofZone(s *catalog.Service, zone string) (order lease.Order) {
 	policy, _ := o.cond.Policy(s.Name)
 	ignored := sync.OnceValue(func() []locality.Omission {
 		return locality.Safety(locality.Input{Service: s, Conditions: o.cond}).Ignored
 	})
-	applies := func(scope catalog.Scope, cause locality.Cause, name string) bool {
+	// follow takes an evacuation or a drill, which either withdraws the zone's endpoints, or may send them more traffic.
+	follow := func(scope catalog.Scope, cause locality.Cause, name string, share uint32, asks bool, phase catalog.DrillPhase, allAfter catalog.Duration) {
 		isThis := func(omission locality.Omission) bool {
 			return omission.Cause == cause && omission.Region == scope.Region && cmp.Or(omission.Drill, omission.Evacuation) == name
 		}
-		return scope.Concerns(s.Name) && scope.Contains(o.self.Region, o.self.Cluster, zone) && !slices.ContainsFunc(ignored(), isThis)
-	}
-	closes := func(asks bool, phase catalog.DrillPhase) bool {
-		return (asks || policy.ClosesConnections()) && phase != catalog.PhaseReturn
-	}
-	if e, exists := o.cond.Evacuations[o.self.Region]; exists && applies(catalog.Scope{Region: e.Region}, locality.Evacuated, "") {
-		take(&order, locality.Unit, closes(e.CloseConnections, catalog.PhaseHold), e.CloseAllAfter)
-	}
-	for _, e := range s.Evacuations {
-		if applies(e.Scope, locality.Evacuated, e.Object.Name) {
-			take(&order, e.Share, closes(e.CloseConnections, e.Phase), e.CloseAllAfter)
+		closes := asks || policy.ClosesConnections()
+		switch {
+		case !scope.Concerns(s.Name) || !slices.ContainsFunc(locality.AllBackends(s), scope.Touches) && !scope.Contains(o.self.Region, o.self.Cluster, zone):
+		case slices.ContainsFunc(ignored(), isThis):
+		case scope.Contains(o.self.Region, o.self.Cluster, zone):
+			take(&order, share, closes && phase != catalog.PhaseReturn, allAfter)
+		default:
+			order.TakesOver = true
+			order.SendsBack = order.SendsBack || closes
 		}
 	}
+	for region, e := range o.cond.Evacuations {
+		follow(catalog.Scope{Region: region}, locality.Evacuated, "", locality.Unit, e.CloseConnections, catalog.PhaseHold, e.CloseAllAfter)
+	}
+	for _, e := range s.Evacuations {
+		follow(e.Scope, locality.Evacuated, e.Object.Name, e.Share, e.CloseConnections, e.Phase, e.CloseAllAfter)
+	}
 	for _, d := range o.cond.Drills {
-		i := slices.IndexFunc(o.drills, func(v catalog.DrillView) bool { return v.ID == d.ID })
-		if i >= 0 && applies(d.Scope, locality.Drilled, d.ID) {
-			take(&order, d.Share, closes(o.drills[i].CloseConnections, o.drills[i].Phase), o.drills[i].CloseAllAfter)
+		if v, found := lists.Find(o.drills, func(v catalog.DrillView) bool { return v.ID == d.ID }); found {
+			follow(d.Scope, locality.Drilled, d.ID, d.Share, v.CloseConnections, v.Phase, v.CloseAllAfter)
 		}
 	}
 	return order
@@ -130,4 +135,10 @@ func take(order *lease.Order, share uint32, closes bool, allAfter catalog.Durati
 	if after := time.Duration(allAfter); after > 0 && share == locality.Unit {
 		order.CloseAllAfter = min(cmp.Or(order.CloseAllAfter, after), after)
 	}
+}
+
+// IsAnythingWithdrawn reports whether an evacuation, a drill or maintenance is in effect. Otherwise orders follow only from policies.
+func IsAnythingWithdrawn(c *catalog.Catalog) bool {
+	cond := c.Conditions()
+	return len(cond.Evacuations)+len(cond.Drills)+len(c.ScopedEvacuations())+len(c.Maintenance()) > 0
 }

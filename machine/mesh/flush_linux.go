@@ -33,7 +33,7 @@ func (s *Sidecar) Flush(ctx context.Context, patience time.Duration) error {
 }
 
 func (s *Sidecar) envoySockets() ([]sockets.TCP, error) {
-	all, err := sockets.List()
+	all, err := sockets.Namespace{}.List()
 	return slices.DeleteFunc(all, func(c sockets.TCP) bool { return c.Cgroup != s.envoyCgroup.ID || c.State == sockets.Listen }), err
 }
 
@@ -46,7 +46,7 @@ func (s *Sidecar) resetConnections() error {
 	for _, c := range all {
 		delivered := c.State == sockets.FinWait2 && c.Unread == 0
 		if !delivered {
-			err = cmp.Or(err, sockets.Reset(c.ID))
+			err = cmp.Or(err, sockets.Namespace{}.Reset(c.ID))
 		}
 	}
 	return err

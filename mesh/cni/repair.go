@@ -28,7 +28,7 @@ func agents(proc string) (map[string]string, error) {
 			continue
 		}
 		process := filepath.Join(proc, entry.Name())
-		uid := podOf(process)
+		uid := PodOf(process)
 		if uid == "" {
 			continue
 		}
@@ -39,8 +39,8 @@ func agents(proc string) (map[string]string, error) {
 	return found, err
 }
 
-// podOf returns the UID of a process's pod, or "". The last one counts, because the node may itself run in a pod.
-func podOf(process string) string {
+// PodOf returns the UID of a process's pod, or "". The last one counts, because the node may itself run in a pod.
+func PodOf(process string) string {
 	groups, _ := os.ReadFile(process + "/cgroup") // the process may have ended
 	matches := podCgroup.FindAllSubmatch(groups, -1)
 	if matches == nil {
@@ -52,7 +52,7 @@ func podOf(process string) string {
 // repair captures the network namespace of a pod's process, unless it is captured already.
 func repair(process, uid string, config capture.Config) (repaired bool, err error) {
 	namespace, err := os.Open(process + "/ns/net")
-	if podOf(process) != uid { // it has ended, and another process may have got its number
+	if PodOf(process) != uid { // it has ended, and another process may have got its number
 		namespace.Close()
 		return false, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -20,9 +21,11 @@ import (
 )
 
 // ListServed returns the listeners and the established connections whose local port is one of some. It needs no privileges.
-func ListServed(ports []uint16) ([]TCP, error) { return listPorts(1<<Established|1<<Listen, ports) }
+func (n Namespace) ListServed(ports []uint16) ([]TCP, error) {
+	return n.listPorts(1<<Established|1<<Listen, ports)
+}
 
-func listPorts(states uint32, ports []uint16) ([]TCP, error) {
+func (n Namespace) listPorts(states uint32, ports []uint16) ([]TCP, error) {
 	// The kernel applies this program of struct inet_diag_bc_op. It rejects a socket by jumping 4 bytes past the end.
 	const atLeast, atMost = 2, 3
 	operation := func(code, yes uint8, no uint16) []byte { return native.AppendUint16([]byte{code, yes}, no) }
@@ -33,13 +36,13 @@ func listPorts(states uint32, ports []uint16) ([]TCP, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := list(states, filter)
+	all, err := n.list(states, filter)
 	return slices.DeleteFunc(all, func(s TCP) bool { return !slices.Contains(ports, s.Local.Port()) }), err
 }
 
 // Get returns the current state of a socket. It fails if the socket has ended.
-func Get(id ID) (TCP, error) {
-	messages, err := request(unix.SOCK_DIAG_BY_FAMILY, 0, id, listedStates, nil)
+func (n Namespace) Get(id ID) (TCP, error) {
+	messages, err := n.request(unix.SOCK_DIAG_BY_FAMILY, 0, id, listedStates, nil)
 	if err != nil {
 		return TCP{}, err
 	}
@@ -63,7 +66,7 @@ func EndsHere(ctx context.Context, to netip.AddrPort) bool {
 		return false
 	}
 	defer conn.Close()
-	found, _ := listPorts(1<<SynReceived|1<<Established, []uint16{to.Port()}) // after an error there is none
+	found, _ := Namespace{}.listPorts(1<<SynReceived|1<<Established, []uint16{to.Port()}) // after an error there is none
 	return slices.ContainsFunc(found, func(s TCP) bool { return s.Remote.String() == conn.LocalAddr().String() })
 }
 
@@ -77,7 +80,7 @@ type Endings struct {
 
 // WatchEndings subscribes to the connections whose local port is one of some, as "ss --events" does. If the local address is valid,
 // it leaves out those to most other addresses. It needs no privileges.
-func WatchEndings(local netip.Addr, ports []uint16) (*Endings, error) {
+func (n Namespace) WatchEndings(local netip.Addr, ports []uint16) (*Endings, error) {
 	const tcp4Group, tcp6Group = 1, 3
 	const localPortOffset, localAddressOffset = unix.NLMSG_HDRLEN + 4, unix.NLMSG_HDRLEN + 8
 	const queueBytes = 1 << 20 // about 1,500 endings, unless net.core.rmem_max allows less
@@ -99,7 +102,7 @@ func WatchEndings(local netip.Addr, ports []uint16) (*Endings, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
+	conn, err := n.dialDiag()
 	if err != nil {
 		return nil, err
 	}
@@ -144,25 +147,33 @@ func (e *Endings) Next(limit int) (ended []TCP, lost bool, err error) {
 // Close ends the subscription.
 func (e *Endings) Close() error { return e.conn.Close() }
 
-// FindFiles returns a file of each socket whose process this one may inspect, by the socket's inode.
-func FindFiles() map[uint32]File { return filesOf("[0-9]*") }
+// FindFiles returns a file of each socket whose process is in the namespace, and may be inspected, by the socket's inode.
+func (n Namespace) FindFiles() map[uint32]File {
+	found := map[uint32]File{}
+	processes, _ := os.ReadDir("/proc") // without it, no file is found
+	for _, process := range processes {
+		if pid, err := strconv.Atoi(process.Name()); err == nil && n.Has(pid) {
+			maps.Copy(found, filesOf(pid))
+		}
+	}
+	return found
+}
 
 // Listens reports whether a process has a listener on one of some ports.
 func Listens(pid int, ports []uint16) bool {
-	listeners, _ := listPorts(1<<Listen, ports) // after an error there is none
-	files := filesOf(strconv.Itoa(pid))
+	listeners, _ := Namespace{}.listPorts(1<<Listen, ports) // after an error there is none
+	files := filesOf(pid)
 	return slices.ContainsFunc(listeners, func(s TCP) bool { return files[s.Inode] != File{} })
 }
 
-func filesOf(processes string) map[uint32]File {
+func filesOf(pid int) map[uint32]File {
 	found := map[uint32]File{}
-	paths, _ := filepath.Glob("/proc/" + processes + "/fd/*") // the pattern is valid
+	paths, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/fd/*") // the pattern is valid
 	for _, path := range paths {
 		var inode uint32
 		target, _ := os.Readlink(path) // it may have been closed
 		if _, err := fmt.Sscanf(target, "socket:[%d]", &inode); err == nil {
-			var f File
-			f.process, _ = strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(path))))
+			f := File{process: pid}
 			f.number, _ = strconv.Atoi(filepath.Base(path))
 			found[inode] = f
 		}

@@ -1,7 +1,7 @@
-// Package sockets reads the state of the TCP connections in this network namespace, as ss(8) does, and
+// Package sockets reads the state of the TCP connections in a network namespace, as ss(8) does, and
 // uses it to wait until a [Sidecar] has delivered what its program sent before it exited.
 //
-// A machine also uses it to see and to close the connections of its servers.
+// Machines and the daemons of nodes also use it to see and to close the connections of their servers.
 //
 // Without a sidecar, the kernel delivers the data of a closed socket. With one, megabytes can still be in front of Envoy
 // or inside it, and would end with Envoy. Envoy does not report that amount, but its sockets show it: Envoy keeps data only
@@ -11,10 +11,17 @@ package sockets
 import (
 	"encoding/binary"
 	"net/netip"
+	"os"
 	"time"
 )
 
 var native = binary.NativeEndian
+
+// Namespace is a network namespace. The zero value is that of this process.
+type Namespace struct{ file *os.File }
+
+// Close releases the namespace of another process.
+func (n Namespace) Close() { _ = n.file.Close() } // closing no file only returns an error
 
 // State is the kernel's number for a state of TCP.
 type State uint8

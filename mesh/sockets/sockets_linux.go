@@ -27,12 +27,12 @@ const (
 )
 
 // List returns the TCP sockets of IPv4 and IPv6. It needs no privileges.
-func List() ([]TCP, error) { return list(listedStates, nil) }
+func (n Namespace) List() ([]TCP, error) { return n.list(listedStates, nil) }
 
-func list(states uint32, attributes []byte) ([]TCP, error) {
+func (n Namespace) list(states uint32, attributes []byte) ([]TCP, error) {
 	var all []TCP
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		messages, err := request(unix.SOCK_DIAG_BY_FAMILY, netlink.Dump, ID{family: family}, states, attributes)
+		messages, err := n.request(unix.SOCK_DIAG_BY_FAMILY, netlink.Dump, ID{family: family}, states, attributes)
 		if err != nil {
 			return nil, fmt.Errorf("list TCP sockets: %w; this needs the kernel module tcp_diag", err)
 		}
@@ -49,8 +49,8 @@ func list(states uint32, attributes []byte) ([]TCP, error) {
 }
 
 // Reset aborts a connection, so that its peer gets an error instead of an end of file. It needs CAP_NET_ADMIN.
-func Reset(id ID) error {
-	_, err := request(unix.SOCK_DESTROY, netlink.Acknowledge, id, listedStates, nil)
+func (n Namespace) Reset(id ID) error {
+	_, err := n.request(unix.SOCK_DESTROY, netlink.Acknowledge, id, listedStates, nil)
 	if err == nil || errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ESTALE) { // it has ended
 		return nil
 	}
@@ -58,8 +58,8 @@ func Reset(id ID) error {
 }
 
 // request sends a struct inet_diag_req_v2.
-func request(kind netlink.HeaderType, flags netlink.HeaderFlags, id ID, states uint32, attributes []byte) ([]netlink.Message, error) {
-	conn, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
+func (n Namespace) request(kind netlink.HeaderType, flags netlink.HeaderFlags, id ID, states uint32, attributes []byte) ([]netlink.Message, error) {
+	conn, err := n.dialDiag()
 	if err != nil {
 		return nil, err
 	}

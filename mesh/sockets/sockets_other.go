@@ -9,16 +9,16 @@ import (
 )
 
 // List fails, because it needs Linux.
-func List() ([]TCP, error) { return nil, errors.ErrUnsupported }
+func (Namespace) List() ([]TCP, error) { return nil, errors.ErrUnsupported }
 
 // Reset fails, because it needs Linux.
-func Reset(ID) error { return errors.ErrUnsupported }
+func (Namespace) Reset(ID) error { return errors.ErrUnsupported }
 
 // ListServed fails, because it needs Linux.
-func ListServed([]uint16) ([]TCP, error) { return nil, errors.ErrUnsupported }
+func (Namespace) ListServed([]uint16) ([]TCP, error) { return nil, errors.ErrUnsupported }
 
 // Get fails, because it needs Linux.
-func Get(ID) (TCP, error) { return TCP{}, errors.ErrUnsupported }
+func (Namespace) Get(ID) (TCP, error) { return TCP{}, errors.ErrUnsupported }
 
 // EndsHere is false, because it needs Linux.
 func EndsHere(context.Context, netip.AddrPort) bool { return false }
@@ -27,7 +27,9 @@ func EndsHere(context.Context, netip.AddrPort) bool { return false }
 type Endings struct{}
 
 // WatchEndings fails, because it needs Linux.
-func WatchEndings(netip.Addr, []uint16) (*Endings, error) { return nil, errors.ErrUnsupported }
+func (Namespace) WatchEndings(netip.Addr, []uint16) (*Endings, error) {
+	return nil, errors.ErrUnsupported
+}
 
 // Next fails, because it needs Linux.
 func (*Endings) Next(int) ([]TCP, bool, error) { return nil, false, errors.ErrUnsupported }
@@ -36,7 +38,16 @@ func (*Endings) Next(int) ([]TCP, bool, error) { return nil, false, errors.ErrUn
 func (*Endings) Close() error { return nil }
 
 // FindFiles finds none, because it needs Linux.
-func FindFiles() map[uint32]File { return nil }
+func (Namespace) FindFiles() map[uint32]File { return nil }
 
 // Shutdown fails, because it needs Linux.
 func Shutdown(TCP, File) error { return errors.ErrUnsupported }
+
+// OpenNamespace fails, because it needs Linux.
+func OpenNamespace(int) (Namespace, error) { return Namespace{}, errors.ErrUnsupported }
+
+// Has is false, because it needs Linux.
+func (Namespace) Has(int) bool { return false }
+
+// Connect fails, because it needs Linux.
+func (Namespace) Connect(context.Context, netip.AddrPort) error { return errors.ErrUnsupported }

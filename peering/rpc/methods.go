@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/lookupspb"
+	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/internal/api/outsidepb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/plaintextpb"
@@ -107,6 +108,8 @@ var methods = map[string]need{
 
 	arrivalspb.Arrivals_List_FullMethodName:    viewer,
 	arrivalspb.Arrivals_Collect_FullMethodName: replica,
+	nodespb.Nodes_Follow_FullMethodName:        sibling, // it is not served on the peer port
+	nodespb.Standbys_Try_FullMethodName:        replica,
 
 	connprobepb.Connections_Probe_FullMethodName: operator, // a viewer must not make replicas open connections
 	connprobepb.Connections_Try_FullMethodName:   replica,

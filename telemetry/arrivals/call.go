@@ -56,6 +56,9 @@ func (c Call) Who() string {
 	return c.Address
 }
 
+// Where names the endpoint.
+func (c Call) Where() string { return cmp.Or(c.To.Address, c.To.Id) }
+
 // Stay says how a caller still reaches an endpoint that clients should have left. Drills store it.
 type Stay struct {
 	// Withdrawn is for how long clients have been meant to stay away.

@@ -62,7 +62,7 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			withdrawn := c.To.Withdrawn.AsDuration()
 			isLeftOpen := c.LeftOpen != arrivalspb.Doubt_DOUBT_UNSPECIFIED && withdrawn >= reportAfter
 			if isLeftOpen || c.IsActive() && withdrawn-c.Idle.AsDuration() >= reportAfter {
-				found = append(found, fmt.Sprintf("%s still calls %s, %s", c.Who(), c.To.Id, c.Stay(withdrawn).How()))
+				found = append(found, fmt.Sprintf("%s still calls %s, %s", c.Who(), c.Where(), c.Stay(withdrawn).How()))
 				advice = append(advice, c.Stay(withdrawn).Advice())
 			}
 		}

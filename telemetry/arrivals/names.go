@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/telemetry/endpointhistory"
 )
 
@@ -43,6 +44,11 @@ func (r Residents) hostOf(region string, address netip.Addr) host {
 	return host{r.topology.Networks[region], address}
 }
 
+func (r Residents) hostOfCall(c Call) host {
+	address, _ := netip.ParseAddr(c.Address) // an invalid one has no residents
+	return r.hostOf(c.To.Region, address)
+}
+
 // ResidentsOf indexes the endpoints of all services. Those that have departed count only where no other has the address now.
 func ResidentsOf(services []*catalog.Service, c *catalog.Conditions, departed []endpointhistory.Departure) Residents {
 	r := Residents{topology: c.Topology, byHost: map[host][]Resident{}}
@@ -71,16 +77,18 @@ func ResidentsOf(services []*catalog.Service, c *catalog.Conditions, departed []
 // Behind returns the endpoints that may have made a call. A machine cannot tell which of its services has. The called service is
 // left out.
 func (r Residents) Behind(c Call) []Resident {
-	address, _ := netip.ParseAddr(c.Address) // clean has checked it
-	return slices.DeleteFunc(slices.Clone(r.byHost[r.hostOf(c.To.Region, address)]), func(resident Resident) bool {
+	return slices.DeleteFunc(slices.Clone(r.byHost[r.hostOfCall(c)]), func(resident Resident) bool {
 		return resident.Service.String() == c.To.Service
 	})
 }
 
-// name names the callers whose address belongs to exactly one service.
+// name names the callers that are pods, or whose address belongs to exactly one service.
 func (r Residents) name(list *arrivalspb.ArrivalList) {
+	pods := nodesOf(list, r).pods
 	for _, c := range CallsOf(list.GetEndpoints()...) {
-		if behind := r.Behind(c); len(behind) == 1 {
+		if pod := pods[r.hostOfCall(c)]; pod != nil {
+			c.Service = PodName(pod.Pod, pod.Caller)
+		} else if behind := r.Behind(c); len(behind) == 1 {
 			c.Service = behind[0].Service.String()
 		}
 	}
@@ -88,12 +96,12 @@ func (r Residents) name(list *arrivalspb.ArrivalList) {
 
 // Dependencies returns which services have called which. A call from a machine counts for each of its services.
 func Dependencies(list *arrivalspb.ArrivalList, services []*catalog.Service, c *catalog.Conditions) []Dependency {
-	if len(list.GetEndpoints()) == 0 {
+	if len(list.GetEndpoints())+len(list.GetPods()) == 0 {
 		return nil
 	}
 	residents := ResidentsOf(services, c, nil)
 	all := map[Dependency]bool{}
-	for _, call := range CallsOf(list.GetEndpoints()...) {
+	for _, call := range append(CallsOf(list.GetEndpoints()...), lists.Map(list.GetPods(), CallOfPod)...) {
 		to, err := catalog.ParseServiceName(call.To.Service)
 		for _, from := range residents.Behind(call) {
 			if err == nil {

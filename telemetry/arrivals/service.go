@@ -36,6 +36,8 @@ type Service struct {
 	Loads    func() []*arrivalspb.Load
 	// Clients returns what the clients of the whole region have reported, and whether that is complete.
 	Clients func(window time.Duration, withHistory bool) (clients []*arrivalspb.Client, isComplete bool)
+	// Nodes returns what the daemons of Kubernetes nodes have reported to this replica.
+	Nodes func(selects func(service string) bool, window time.Duration, withHistory bool) *arrivalspb.ArrivalList
 	// Unexported returns those of this replica's Kubernetes cluster. It may be nil.
 	Unexported func() []*arrivalspb.Unexported
 	// Departed returns the endpoints that have left the catalog in the last hours.
@@ -65,6 +67,7 @@ func (x *Service) List(ctx context.Context, s *arrivalspb.Selection) (*arrivalsp
 	}
 	list := x.Read(ctx, s)
 	list.Unexported = nil
+	list.Nodes = nil
 	for _, c := range CallsOf(list.Endpoints...) {
 		if c.To.Withdrawn != nil && c.IsActive() {
 			c.Stays = c.Stay(c.To.Withdrawn.AsDuration()).How()
@@ -94,7 +97,7 @@ func (x *Service) read(ctx context.Context, s *arrivalspb.Selection) (list *arri
 	slices.SortFunc(list.Endpoints, func(a, b *arrivalspb.Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Region, b.Region), cmp.Compare(a.Id, b.Id))
 	})
-	if len(list.Endpoints) > 0 {
+	if len(list.Endpoints)+len(list.Pods) > 0 {
 		residents = ResidentsOf(x.Catalog.Services(), x.Catalog.Conditions(), x.Departed())
 		residents.name(list)
 	}
@@ -118,6 +121,8 @@ func (x *Service) Collect(ctx context.Context, r *arrivalspb.CollectRequest) (*a
 	if !isTrusted {
 		list.Endpoints = nil
 		list.Unexported = nil
+		list.Pods = nil
+		list.Nodes = nil
 		for _, c := range list.Clients {
 			c.Caller = ""
 		}
@@ -139,6 +144,11 @@ func (x *Service) own(s *arrivalspb.Selection) *arrivalspb.ArrivalList {
 	list.Loads = slices.DeleteFunc(x.Loads(), func(l *arrivalspb.Load) bool { return !selects(s, l.Service) })
 	if !s.GetOnlyLoads() {
 		list.Endpoints = x.Machines(func(name catalog.ServiceName) bool { return selects(s, name.String()) })
+		window := cmp.Or(s.GetClientWindow().AsDuration(), time.Minute) // without one, the calls of the last hour are wanted
+		nodes := x.Nodes(func(service string) bool { return selects(s, service) }, window, s.GetWithHistory() || s.GetClientWindow() == nil)
+		list.Endpoints = append(list.Endpoints, nodes.Endpoints...)
+		list.Pods = nodes.Pods
+		list.Nodes = nodes.Nodes
 	}
 	if !s.GetOnlyLoads() && !s.GetOnlyWithdrawn() && s.GetService() == "" && x.Unexported != nil {
 		list.Unexported = x.Unexported()
@@ -176,6 +186,14 @@ func (x *Service) collect(ctx context.Context, s *arrivalspb.Selection, regions 
 		for _, u := range reply.Answer.GetUnexported() {
 			u.Region = reply.Region
 			list.Unexported = append(list.Unexported, u)
+		}
+		for _, c := range reply.Answer.GetPods() {
+			c.ClientRegion = reply.Region
+			list.Pods = append(list.Pods, c)
+		}
+		for _, n := range reply.Answer.GetNodes() {
+			n.Region = reply.Region
+			list.Nodes = append(list.Nodes, n)
 		}
 		addClients(list, reply.Answer.GetClients(), reply.Region, len(reply.Answer.GetClientRegions()) > 0)
 		list.Gaps = append(list.Gaps, reply.Answer.GetGaps()...)
@@ -223,9 +241,18 @@ func clean(list *arrivalspb.ArrivalList) {
 		e.CannotClose = printable(e.CannotClose)
 	}
 	list.Loads = slices.DeleteFunc(list.Loads, func(l *arrivalspb.Load) bool { return !isRate(l.RequestsPerSecond) })
-	list.Clients = slices.DeleteFunc(list.Clients, func(c *arrivalspb.Client) bool { return !isRate(c.Requests) || !isRate(c.Open) })
-	for _, c := range list.Clients {
+	hasInvalidRate := func(c *arrivalspb.Client) bool { return !isRate(c.Requests) || !isRate(c.Open) }
+	list.Clients = slices.DeleteFunc(list.Clients, hasInvalidRate)
+	list.Pods = slices.DeleteFunc(list.Pods, hasInvalidRate)
+	for _, c := range slices.Concat(list.Clients, list.Pods) {
 		c.Caller = printable(c.Caller)
+		c.Pod = printable(c.Pod)
+	}
+	if len(list.Pods) > maxCallers { // without their ages, no node counts as watched
+		list.Pods = list.Pods[:maxCallers]
+		for _, n := range list.Nodes {
+			n.Age = nil
+		}
 	}
 	list.Unexported = slices.DeleteFunc(list.Unexported, func(u *arrivalspb.Unexported) bool {
 		_, err := catalog.ParseServiceName(u.Service)

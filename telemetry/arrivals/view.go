@@ -14,6 +14,7 @@ const loadLasts = 30 * time.Second
 // View finds the arrivals of a service.
 type View struct {
 	Residents
+	Nodes Nodes
 	// ClientWindow is the time that the clients' reports cover.
 	ClientWindow time.Duration
 
@@ -21,6 +22,7 @@ type View struct {
 	endpoints map[endpointKey]*arrivalspb.Endpoint
 	loads     map[endpointKey]*arrivalspb.Load
 	clients   map[string][]*arrivalspb.Client
+	pods      map[string][]*arrivalspb.Client
 }
 
 type endpointKey struct{ service, region, cluster, id string }
@@ -31,6 +33,8 @@ func NewView(list *arrivalspb.ArrivalList, clientWindow time.Duration, residents
 		Residents:    residents,
 		ClientWindow: clientWindow,
 		list:         list,
+		Nodes:        nodesOf(list, residents),
+		pods:         map[string][]*arrivalspb.Client{},
 		endpoints:    map[endpointKey]*arrivalspb.Endpoint{},
 		loads:        map[endpointKey]*arrivalspb.Load{},
 		clients:      map[string][]*arrivalspb.Client{},
@@ -45,6 +49,9 @@ func NewView(list *arrivalspb.ArrivalList, clientWindow time.Duration, residents
 	}
 	for _, c := range list.GetClients() {
 		v.clients[c.Service] = append(v.clients[c.Service], c)
+	}
+	for _, c := range list.GetPods() {
+		v.pods[c.Service] = append(v.pods[c.Service], c)
 	}
 	return v
 }

@@ -3,6 +3,7 @@
 package traffic
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -10,7 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 
 	"github.com/federator/federator/failover/drill"
 	"github.com/federator/federator/failover/ledger"
@@ -65,7 +68,8 @@ func TestDrillJudgesTheCallsThatItMoves(t *testing.T) {
 				standby.setBehavior(func(echo) behavior { return behavior{status: http.StatusTooManyRequests} })
 			}
 			if kind == "grpc-refused" {
-				standby.stop() // the default health check ignores an endpoint that has never listened
+				// It accepts the connections of health checks, but no client gets past the handshake.
+				standby = s.grpcServer("east", grpc.Creds(credentials.NewTLS(&tls.Config{})))
 			}
 			active := s.server("west")
 			s.export("west", "shop", active)

@@ -234,7 +234,10 @@ type ArrivalList struct {
 	Clients       []*Client `protobuf:"bytes,4,rep,name=clients,proto3" json:"clients,omitempty"`
 	ClientRegions []string  `protobuf:"bytes,5,rep,name=client_regions,json=clientRegions,proto3" json:"client_regions,omitempty"`
 	// Only replicas get these, and only for all services.
-	Unexported    []*Unexported `protobuf:"bytes,6,rep,name=unexported,proto3" json:"unexported,omitempty"`
+	Unexported []*Unexported `protobuf:"bytes,6,rep,name=unexported,proto3" json:"unexported,omitempty"`
+	// The calls that the daemons of Kubernetes nodes have seen their pods make, and those nodes.
+	Pods          []*Client `protobuf:"bytes,7,rep,name=pods,proto3" json:"pods,omitempty"`
+	Nodes         []*Node   `protobuf:"bytes,8,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -311,6 +314,116 @@ func (x *ArrivalList) GetUnexported() []*Unexported {
 	return nil
 }
 
+func (x *ArrivalList) GetPods() []*Client {
+	if x != nil {
+		return x.Pods
+	}
+	return nil
+}
+
+func (x *ArrivalList) GetNodes() []*Node {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+// Node is one of a Kubernetes cluster. A replica that no daemon reports to lists one without a name.
+type Node struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Region  string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Cluster string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Name    string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The time since its daemon looked. It is unset without a report, or if the daemon cannot see all connections.
+	Age *durationpb.Duration `protobuf:"bytes,4,opt,name=age,proto3" json:"age,omitempty"`
+	// Its own addresses, which stand for masqueraded pods, and those of its east-west gateways.
+	Addresses []string `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	Gateways  []string `protobuf:"bytes,6,rep,name=gateways,proto3" json:"gateways,omitempty"`
+	// The addresses of its pods of the last hours. They are set only with Selection.with_history.
+	Pods          []string `protobuf:"bytes,7,rep,name=pods,proto3" json:"pods,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Node) Reset() {
+	*x = Node{}
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Node) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Node) ProtoMessage() {}
+
+func (x *Node) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Node.ProtoReflect.Descriptor instead.
+func (*Node) Descriptor() ([]byte, []int) {
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Node) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Node) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Node) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Node) GetAge() *durationpb.Duration {
+	if x != nil {
+		return x.Age
+	}
+	return nil
+}
+
+func (x *Node) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *Node) GetGateways() []string {
+	if x != nil {
+		return x.Gateways
+	}
+	return nil
+}
+
+func (x *Node) GetPods() []string {
+	if x != nil {
+		return x.Pods
+	}
+	return nil
+}
+
 // Client has the calls that a sidecar, a gateway or a gRPC client has reported to one service in one place. All its rates are zero
 // if it has called only before the window.
 type Client struct {
@@ -331,14 +444,19 @@ type Client struct {
 	Outcomes     float64 `protobuf:"fixed64,9,opt,name=outcomes,proto3" json:"outcomes,omitempty"`
 	HasSucceeded bool    `protobuf:"varint,10,opt,name=has_succeeded,json=hasSucceeded,proto3" json:"has_succeeded,omitempty"`
 	// Whether the caller has not paused for 10 s in the last minute.
-	IsSteady      bool `protobuf:"varint,11,opt,name=is_steady,json=isSteady,proto3" json:"is_steady,omitempty"`
+	IsSteady bool `protobuf:"varint,11,opt,name=is_steady,json=isSteady,proto3" json:"is_steady,omitempty"`
+	// For a pod, caller is the NAMESPACE/NAME of its workload, requests counts new connections, and one succeeds if it is accepted.
+	// pod is its own NAMESPACE/NAME, and unanswered counts the connections that wait for an answer.
+	Pod           string `protobuf:"bytes,12,opt,name=pod,proto3" json:"pod,omitempty"`
+	Address       string `protobuf:"bytes,13,opt,name=address,proto3" json:"address,omitempty"`
+	Unanswered    uint32 `protobuf:"varint,14,opt,name=unanswered,proto3" json:"unanswered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[3]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -350,7 +468,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[3]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -363,7 +481,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{3}
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Client) GetCaller() string {
@@ -443,6 +561,27 @@ func (x *Client) GetIsSteady() bool {
 	return false
 }
 
+func (x *Client) GetPod() string {
+	if x != nil {
+		return x.Pod
+	}
+	return ""
+}
+
+func (x *Client) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Client) GetUnanswered() uint32 {
+	if x != nil {
+		return x.Unanswered
+	}
+	return 0
+}
+
 // Unexported is a Kubernetes Service that nothing protects, in a namespace that exports others.
 type Unexported struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -456,7 +595,7 @@ type Unexported struct {
 
 func (x *Unexported) Reset() {
 	*x = Unexported{}
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[4]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +607,7 @@ func (x *Unexported) String() string {
 func (*Unexported) ProtoMessage() {}
 
 func (x *Unexported) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[4]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +620,7 @@ func (x *Unexported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unexported.ProtoReflect.Descriptor instead.
 func (*Unexported) Descriptor() ([]byte, []int) {
-	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{4}
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Unexported) GetService() string {
@@ -510,8 +649,9 @@ type Endpoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// NAMESPACE/NAME.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// The address with the lowest port.
+	// The ID in the catalog. For a machine that is the address with the lowest port, and for a pod address has that.
 	Id      string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Address string `protobuf:"bytes,16,opt,name=address,proto3" json:"address,omitempty"`
 	Region  string `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
 	Cluster string `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Zone    string `protobuf:"bytes,5,opt,name=zone,proto3" json:"zone,omitempty"`
@@ -541,7 +681,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[5]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +693,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[5]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +706,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{5}
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Endpoint) GetService() string {
@@ -579,6 +719,13 @@ func (x *Endpoint) GetService() string {
 func (x *Endpoint) GetId() string {
 	if x != nil {
 		return x.Id
+	}
+	return ""
+}
+
+func (x *Endpoint) GetAddress() string {
+	if x != nil {
+		return x.Address
 	}
 	return ""
 }
@@ -700,7 +847,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[6]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +859,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[6]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +872,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{6}
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Caller) GetAddress() string {
@@ -815,7 +962,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[7]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +974,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[7]
+	mi := &file_federator_arrivals_v1_arrivals_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +987,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{7}
+	return file_federator_arrivals_v1_arrivals_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Load) GetService() string {
@@ -900,7 +1047,7 @@ const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	"\fwith_history\x18\x06 \x01(\bR\vwithHistory\"s\n" +
 	"\x0eCollectRequest\x12>\n" +
 	"\tselection\x18\x01 \x01(\v2 .federator.arrivals.v1.SelectionR\tselection\x12!\n" +
-	"\fwhole_region\x18\x02 \x01(\bR\vwholeRegion\"\xb6\x02\n" +
+	"\fwhole_region\x18\x02 \x01(\bR\vwholeRegion\"\x9c\x03\n" +
 	"\vArrivalList\x12=\n" +
 	"\tendpoints\x18\x01 \x03(\v2\x1f.federator.arrivals.v1.EndpointR\tendpoints\x121\n" +
 	"\x05loads\x18\x02 \x03(\v2\x1b.federator.arrivals.v1.LoadR\x05loads\x12\x12\n" +
@@ -909,7 +1056,17 @@ const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	"\x0eclient_regions\x18\x05 \x03(\tR\rclientRegions\x12A\n" +
 	"\n" +
 	"unexported\x18\x06 \x03(\v2!.federator.arrivals.v1.UnexportedR\n" +
-	"unexported\"\xb3\x02\n" +
+	"unexported\x121\n" +
+	"\x04pods\x18\a \x03(\v2\x1d.federator.arrivals.v1.ClientR\x04pods\x121\n" +
+	"\x05nodes\x18\b \x03(\v2\x1b.federator.arrivals.v1.NodeR\x05nodes\"\xc7\x01\n" +
+	"\x04Node\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12+\n" +
+	"\x03age\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x1c\n" +
+	"\taddresses\x18\x05 \x03(\tR\taddresses\x12\x1a\n" +
+	"\bgateways\x18\x06 \x03(\tR\bgateways\x12\x12\n" +
+	"\x04pods\x18\a \x03(\tR\x04pods\"\xff\x02\n" +
 	"\x06Client\x12\x16\n" +
 	"\x06caller\x18\x01 \x01(\tR\x06caller\x12#\n" +
 	"\rclient_region\x18\x02 \x01(\tR\fclientRegion\x12\x18\n" +
@@ -922,15 +1079,21 @@ const file_federator_arrivals_v1_arrivals_proto_rawDesc = "" +
 	"\boutcomes\x18\t \x01(\x01R\boutcomes\x12#\n" +
 	"\rhas_succeeded\x18\n" +
 	" \x01(\bR\fhasSucceeded\x12\x1b\n" +
-	"\tis_steady\x18\v \x01(\bR\bisSteady\"X\n" +
+	"\tis_steady\x18\v \x01(\bR\bisSteady\x12\x10\n" +
+	"\x03pod\x18\f \x01(\tR\x03pod\x12\x18\n" +
+	"\aaddress\x18\r \x01(\tR\aaddress\x12\x1e\n" +
+	"\n" +
+	"unanswered\x18\x0e \x01(\rR\n" +
+	"unanswered\"X\n" +
 	"\n" +
 	"Unexported\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
-	"\acluster\x18\x03 \x01(\tR\acluster\"\x98\x04\n" +
+	"\acluster\x18\x03 \x01(\tR\acluster\"\xb2\x04\n" +
 	"\bEndpoint\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
+	"\aaddress\x18\x10 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12\x18\n" +
 	"\acluster\x18\x04 \x01(\tR\acluster\x12\x12\n" +
 	"\x04zone\x18\x05 \x01(\tR\x04zone\x12+\n" +
@@ -989,46 +1152,50 @@ func file_federator_arrivals_v1_arrivals_proto_rawDescGZIP() []byte {
 }
 
 var file_federator_arrivals_v1_arrivals_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_federator_arrivals_v1_arrivals_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_federator_arrivals_v1_arrivals_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_federator_arrivals_v1_arrivals_proto_goTypes = []any{
 	(Doubt)(0),                  // 0: federator.arrivals.v1.Doubt
 	(*Selection)(nil),           // 1: federator.arrivals.v1.Selection
 	(*CollectRequest)(nil),      // 2: federator.arrivals.v1.CollectRequest
 	(*ArrivalList)(nil),         // 3: federator.arrivals.v1.ArrivalList
-	(*Client)(nil),              // 4: federator.arrivals.v1.Client
-	(*Unexported)(nil),          // 5: federator.arrivals.v1.Unexported
-	(*Endpoint)(nil),            // 6: federator.arrivals.v1.Endpoint
-	(*Caller)(nil),              // 7: federator.arrivals.v1.Caller
-	(*Load)(nil),                // 8: federator.arrivals.v1.Load
-	(*durationpb.Duration)(nil), // 9: google.protobuf.Duration
+	(*Node)(nil),                // 4: federator.arrivals.v1.Node
+	(*Client)(nil),              // 5: federator.arrivals.v1.Client
+	(*Unexported)(nil),          // 6: federator.arrivals.v1.Unexported
+	(*Endpoint)(nil),            // 7: federator.arrivals.v1.Endpoint
+	(*Caller)(nil),              // 8: federator.arrivals.v1.Caller
+	(*Load)(nil),                // 9: federator.arrivals.v1.Load
+	(*durationpb.Duration)(nil), // 10: google.protobuf.Duration
 }
 var file_federator_arrivals_v1_arrivals_proto_depIdxs = []int32{
-	9,  // 0: federator.arrivals.v1.Selection.client_window:type_name -> google.protobuf.Duration
+	10, // 0: federator.arrivals.v1.Selection.client_window:type_name -> google.protobuf.Duration
 	1,  // 1: federator.arrivals.v1.CollectRequest.selection:type_name -> federator.arrivals.v1.Selection
-	6,  // 2: federator.arrivals.v1.ArrivalList.endpoints:type_name -> federator.arrivals.v1.Endpoint
-	8,  // 3: federator.arrivals.v1.ArrivalList.loads:type_name -> federator.arrivals.v1.Load
-	4,  // 4: federator.arrivals.v1.ArrivalList.clients:type_name -> federator.arrivals.v1.Client
-	5,  // 5: federator.arrivals.v1.ArrivalList.unexported:type_name -> federator.arrivals.v1.Unexported
-	9,  // 6: federator.arrivals.v1.Endpoint.age:type_name -> google.protobuf.Duration
-	7,  // 7: federator.arrivals.v1.Endpoint.callers:type_name -> federator.arrivals.v1.Caller
-	9,  // 8: federator.arrivals.v1.Endpoint.withdrawn:type_name -> google.protobuf.Duration
-	9,  // 9: federator.arrivals.v1.Endpoint.since_loss:type_name -> google.protobuf.Duration
-	9,  // 10: federator.arrivals.v1.Endpoint.watched:type_name -> google.protobuf.Duration
-	9,  // 11: federator.arrivals.v1.Caller.idle:type_name -> google.protobuf.Duration
-	9,  // 12: federator.arrivals.v1.Caller.pause:type_name -> google.protobuf.Duration
-	9,  // 13: federator.arrivals.v1.Caller.connection_age:type_name -> google.protobuf.Duration
-	0,  // 14: federator.arrivals.v1.Caller.left_open:type_name -> federator.arrivals.v1.Doubt
-	9,  // 15: federator.arrivals.v1.Load.age:type_name -> google.protobuf.Duration
-	9,  // 16: federator.arrivals.v1.Load.window:type_name -> google.protobuf.Duration
-	1,  // 17: federator.arrivals.v1.Arrivals.List:input_type -> federator.arrivals.v1.Selection
-	2,  // 18: federator.arrivals.v1.Arrivals.Collect:input_type -> federator.arrivals.v1.CollectRequest
-	3,  // 19: federator.arrivals.v1.Arrivals.List:output_type -> federator.arrivals.v1.ArrivalList
-	3,  // 20: federator.arrivals.v1.Arrivals.Collect:output_type -> federator.arrivals.v1.ArrivalList
-	19, // [19:21] is the sub-list for method output_type
-	17, // [17:19] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	7,  // 2: federator.arrivals.v1.ArrivalList.endpoints:type_name -> federator.arrivals.v1.Endpoint
+	9,  // 3: federator.arrivals.v1.ArrivalList.loads:type_name -> federator.arrivals.v1.Load
+	5,  // 4: federator.arrivals.v1.ArrivalList.clients:type_name -> federator.arrivals.v1.Client
+	6,  // 5: federator.arrivals.v1.ArrivalList.unexported:type_name -> federator.arrivals.v1.Unexported
+	5,  // 6: federator.arrivals.v1.ArrivalList.pods:type_name -> federator.arrivals.v1.Client
+	4,  // 7: federator.arrivals.v1.ArrivalList.nodes:type_name -> federator.arrivals.v1.Node
+	10, // 8: federator.arrivals.v1.Node.age:type_name -> google.protobuf.Duration
+	10, // 9: federator.arrivals.v1.Endpoint.age:type_name -> google.protobuf.Duration
+	8,  // 10: federator.arrivals.v1.Endpoint.callers:type_name -> federator.arrivals.v1.Caller
+	10, // 11: federator.arrivals.v1.Endpoint.withdrawn:type_name -> google.protobuf.Duration
+	10, // 12: federator.arrivals.v1.Endpoint.since_loss:type_name -> google.protobuf.Duration
+	10, // 13: federator.arrivals.v1.Endpoint.watched:type_name -> google.protobuf.Duration
+	10, // 14: federator.arrivals.v1.Caller.idle:type_name -> google.protobuf.Duration
+	10, // 15: federator.arrivals.v1.Caller.pause:type_name -> google.protobuf.Duration
+	10, // 16: federator.arrivals.v1.Caller.connection_age:type_name -> google.protobuf.Duration
+	0,  // 17: federator.arrivals.v1.Caller.left_open:type_name -> federator.arrivals.v1.Doubt
+	10, // 18: federator.arrivals.v1.Load.age:type_name -> google.protobuf.Duration
+	10, // 19: federator.arrivals.v1.Load.window:type_name -> google.protobuf.Duration
+	1,  // 20: federator.arrivals.v1.Arrivals.List:input_type -> federator.arrivals.v1.Selection
+	2,  // 21: federator.arrivals.v1.Arrivals.Collect:input_type -> federator.arrivals.v1.CollectRequest
+	3,  // 22: federator.arrivals.v1.Arrivals.List:output_type -> federator.arrivals.v1.ArrivalList
+	3,  // 23: federator.arrivals.v1.Arrivals.Collect:output_type -> federator.arrivals.v1.ArrivalList
+	22, // [22:24] is the sub-list for method output_type
+	20, // [20:22] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_federator_arrivals_v1_arrivals_proto_init() }
@@ -1042,7 +1209,7 @@ func file_federator_arrivals_v1_arrivals_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_arrivals_v1_arrivals_proto_rawDesc), len(file_federator_arrivals_v1_arrivals_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -32,7 +32,7 @@ type stopGate struct {
 }
 
 func newStopGate(admin *http.Client, log *slog.Logger) *stopGate {
-	return &stopGate{log: log, admin: admin, sockets: sockets.List, user: uint32(os.Getuid()), oneAtATime: make(chan struct{}, 1)}
+	return &stopGate{log: log, admin: admin, sockets: sockets.Namespace{}.List, user: uint32(os.Getuid()), oneAtATime: make(chan struct{}, 1)}
 }
 
 // serveFlushed answers when Envoy has delivered what the program has sent. The kubelet asks after the containers of a

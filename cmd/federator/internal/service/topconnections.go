@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -70,9 +71,9 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 	})
 	switch {
 	case len(list.GetEndpoints()) == 0:
-		p.Line("The callers are unknown, because no machine reports a matching endpoint. Only the commands run and register do.")
+		p.Line("The callers are unknown, because no machine reports a matching endpoint. Only the commands run and register do, and the daemon of a node.")
 	case len(calls) == 0:
-		p.Line("No client has called a matching endpoint of a machine in the last 6 hours.")
+		p.Line("No client has called a matching endpoint in the last 6 hours.")
 	default:
 		p.Heading("SERVICE", "CALLER", "ENDPOINT", "REGION", "OPEN", "NEW/S", "BYTES/S", "LAST CALL", "NOTE")
 		for _, c := range calls {
@@ -80,12 +81,13 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 			if c.Stays != "" {
 				note = "still calls the withdrawn endpoint, " + c.Stays
 			}
-			p.Row(c.To.Service, c.Who(), c.To.Id, c.To.Region, fmt.Sprint(c.Open), fmt.Sprintf("%.1f", c.ConnectionsPerSecond),
+			p.Row(c.To.Service, c.Who(), c.Where(), c.To.Region, fmt.Sprint(c.Open), fmt.Sprintf("%.1f", c.ConnectionsPerSecond),
 				fmt.Sprintf("%.0f", c.BytesPerSecond), brief.About(c.Ago().Round(time.Second)).String()+" ago", output.Remark(note))
 		}
 		p.Gap()
-		p.Line("TCP connections, as the servers' machines see them. Pods and listed servers are not shown.")
+		p.Line("TCP connections, as their servers see them. Listed servers, and pods without the daemon of their node, are not shown.")
 	}
+	showPods(p, list.GetPods())
 	var notes []string
 	for _, e := range list.GetEndpoints() {
 		if e.Blind != "" {
@@ -102,4 +104,28 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 	for _, gap := range list.GetGaps() {
 		p.Line("Some callers are unknown: %s.", gap)
 	}
+}
+
+// showPods adds up the current connections of each workload, as the nodes of its pods see them.
+func showPods(p *output.Printer, pods []*arrivalspb.Client) {
+	type path struct{ service, workload, from, to string }
+	type sum struct{ open, perSecond float64 }
+	sums := map[path]sum{}
+	for _, c := range pods {
+		if key := (path{c.Service, cmp.Or(c.Caller, "(no pod)"), c.ClientRegion, c.Region}); c.Open+c.Requests > 0 {
+			sums[key] = sum{sums[key].open + c.Open, sums[key].perSecond + c.Requests}
+		}
+	}
+	if len(sums) == 0 {
+		return
+	}
+	p.Gap()
+	p.Heading("SERVICE", "WORKLOAD", "FROM", "TO", "OPEN", "NEW/S")
+	for _, key := range slices.SortedFunc(maps.Keys(sums), func(a, b path) int {
+		return cmp.Or(cmp.Compare(a.service, b.service), cmp.Compare(a.workload, b.workload), cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
+	}) {
+		p.Row(key.service, key.workload, key.from, key.to, fmt.Sprint(sums[key].open), fmt.Sprintf("%.1f", sums[key].perSecond))
+	}
+	p.Gap()
+	p.Line("TCP connections of pods, as their own nodes saw them in the last minute.")
 }
