@@ -220,8 +220,14 @@ func TestRealClientsAreSeenAndMoved(t *testing.T) {
 	})
 	w.run("clean stop", func(w site) {
 		suite.Full.Require(w)
-		// Java keeps both its connection and its address, so only a fixed drain covers it.
-		w.newShop("stopped", programs, "--drain", "35s").testCleanStop()
+		others := slices.DeleteFunc(slices.Clone(programs), func(p program) bool { return p.habit == caches })
+		w.newShop("stopped", others).testCleanStop()
+	})
+	// Java keeps its connection, which prolongs no drain, and its address for 30 s. So the manual advises a fixed drain.
+	w.run("clean stop with a fixed drain", func(w site) {
+		suite.Full.Require(w)
+		caching := slices.DeleteFunc(slices.Clone(programs), func(p program) bool { return p.habit != caches })
+		w.newShop("drained", caching, "--drain", "35s").testCleanStop()
 	})
 }
 
