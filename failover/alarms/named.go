@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+
+	"github.com/federator/federator/internal/host/sockets"
 )
 
 // QueryNamed returns the single value of a query on the Prometheus server that has a name in a file of credentials. Its caller
@@ -22,5 +24,8 @@ func QueryNamed(ctx context.Context, credentials, name, query string) (float64, 
 	}
 	poller := NewPoller(slog.New(slog.DiscardHandler), "", credentials)
 	defer poller.Close()
+	if simulated := sockets.From(ctx); simulated != nil {
+		poller.transport.DialContext = simulated.DialContext
+	}
 	return poller.Query(ctx, servers[i].URL, query)
 }

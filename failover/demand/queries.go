@@ -71,10 +71,14 @@ func (q *queries) run(ctx context.Context) {
 	for {
 		var asking errgroup.Group
 		asking.SetLimit(parallelQueries)
-		served := sync.OnceValue(func() arrivals.View { return q.Served(ctx) })
-		for name, one := range q.due() {
+		var served arrivals.View
+		due := q.due()
+		if len(due) > 0 {
+			served = q.Served(ctx)
+		}
+		for name, one := range due {
 			asking.Go(func() error {
-				q.ask(ctx, name, one, served())
+				q.ask(ctx, name, one, served)
 				return nil
 			})
 		}

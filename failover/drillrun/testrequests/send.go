@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/internal/ownconn"
 	"github.com/federator/federator/signals"
 )
@@ -62,7 +63,7 @@ func send(ctx context.Context, address netip.AddrPort, service catalog.ServiceNa
 	request.Header.Set("User-Agent", userAgent)
 	transport := &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { // the transport's own context outlives the request
-			return (&net.Dialer{ControlContext: ownconn.Mark}).DialContext(ctx, "tcp", address.String())
+			return dial(ctx, address)
 		},
 		TLSClientConfig:        &tls.Config{InsecureSkipVerify: true}, // the request has no secret, and the service may have any CA
 		TLSHandshakeTimeout:    timeout,
@@ -91,16 +92,19 @@ func send(ctx context.Context, address netip.AddrPort, service catalog.ServiceNa
 
 // connect opens a TCP connection, and sends nothing but a TLS handshake. It waits for a greeting only if the request names one.
 func connect(ctx context.Context, address netip.AddrPort, host string, r *catalog.TestRequest) error {
-	dialer := &net.Dialer{ControlContext: ownconn.Mark}
-	dial := dialer.DialContext
-	if r.TLS {
-		dial = (&tls.Dialer{NetDialer: dialer, Config: &tls.Config{ServerName: host, InsecureSkipVerify: true}}).DialContext // as in send
-	}
-	conn, err := dial(ctx, "tcp", address.String())
+	conn, err := dial(ctx, address)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
+	if r.TLS {
+		secured := tls.Client(conn, &tls.Config{ServerName: host, InsecureSkipVerify: true}) // as in send
+		defer secured.Close()
+		if err := secured.HandshakeContext(ctx); err != nil {
+			return err
+		}
+		conn = secured
+	}
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
 	greeting := make([]byte, 0, maxGreeting)
 	for !bytes.Contains(greeting, []byte(r.Contains)) {
@@ -115,6 +119,14 @@ func connect(ctx context.Context, address netip.AddrPort, host string, r *catalo
 		}
 	}
 	return nil
+}
+
+// dial opens a connection that machines do not count as a call.
+func dial(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
+	if simulated := sockets.From(ctx); simulated != nil {
+		return simulated.DialContext(ctx, "tcp", address.String())
+	}
+	return (&net.Dialer{ControlContext: ownconn.Mark}).DialContext(ctx, "tcp", address.String())
 }
 
 // describe returns one of a few texts for an error, so that equal failures are counted together.
