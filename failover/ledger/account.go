@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/drillrun/testrequests"
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/telemetry/arrivals"
@@ -35,6 +36,8 @@ type Account struct {
 	// service, which is nil without a result.
 	Load      *arrivalspb.Load
 	Elsewhere map[string]*arrivalspb.Load
+	// TestLoad is the most that a drill's own test requests add to those results.
+	TestLoad float64
 }
 
 // Server is an endpoint that may get calls.
@@ -104,6 +107,9 @@ func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
 	if a.HasQuery {
 		a.Load = l.View.Load(s.Name, scope.Region)
 	}
+	if policy.TestRequest != nil && policy.TestRequest.Path != "" {
+		a.TestLoad = testrequests.Rate * float64(len(l.Conditions.Regions()))
+	}
 	return a
 }
 
@@ -116,6 +122,21 @@ func hasAllInRegion(scope catalog.Scope, s *catalog.Service) bool {
 		}
 	}
 	return true
+}
+
+// takersOf returns the names of the servers outside a scope to which its plain clients are sent.
+func (l *Look) takersOf(s *catalog.Service, scope catalog.Scope) (names []string) {
+	in := locality.Input{Service: s, Conditions: l.Conditions, Client: catalog.Locality{Region: scope.Region, Zone: scope.Zone}, DirectOnly: true}
+	for _, priority := range locality.Resolve(in).Priorities {
+		for _, at := range priority.Localities {
+			for _, e := range at.Endpoints {
+				if at.Weight > 0 && e.Weight > 0 && !scope.Contains(at.Region, e.Cluster, at.Zone) {
+					names = append(names, e.Cluster+"/"+e.ID)
+				}
+			}
+		}
+	}
+	return names
 }
 
 // Flaw returns why machines do not see all callers of some servers, or nil if they do.

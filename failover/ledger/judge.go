@@ -16,6 +16,7 @@ const (
 	// freshWithin is how long before the return a source may have reported for the last time.
 	freshWithin = 15 * time.Second
 	// arrivedBytes is the part of a steady caller's traffic that must arrive. Less does if only some servers admit it.
+	// If all of them have seen the caller, it is just less busy than it was.
 	arrivedBytes = 0.75
 	// queryDelay is how much longer than a query's range the hold must be, for caches and for the time between two queries.
 	queryDelay = 20 * time.Second
@@ -69,11 +70,19 @@ func (w *Watch) Result() *Result {
 			}
 		}
 		until, flaw := w.watchedUntil(s)
+		var needed time.Duration // to compare the rates of the callers that have not reached every server
 		for key, c := range s.callers {
 			fate := w.fate(s, key, c, until, arrived)
-			if c.isMember && (!c.isRelayed || fate == Stayed || fate == Open) {
-				r.Entries = append(r.Entries, w.entry(name, key, c, fate))
+			if !c.isMember || c.isRelayed && fate != Stayed && fate != Open {
+				continue
 			}
+			r.Entries = append(r.Entries, w.entry(name, key, c, fate))
+			if fate == Arrived && !c.mayLeave && c.before > 0 && c.after < 0 && s.takers > 1 && c.takers < s.takers {
+				needed = max(needed, max(0, c.inside.Sub(w.Shifted))+ratesFollow+holdAfterDeadline)
+			}
+		}
+		if needed > 0 {
+			r.Add(name, Limit{Code: ShortHold, Needs: catalog.Duration(needed.Truncate(5*time.Second) + 5*time.Second)})
 		}
 		r.Add(name, w.silentNodes(s, w.isFresh)...)
 		silent := slices.DeleteFunc(slices.Clone(s.last.Silent), func(region string) bool { return w.isFresh(w.heard[region]) })
@@ -100,9 +109,9 @@ func (w *Watch) Result() *Result {
 		case !isCovered:
 			r.Add(name, whyUnseen(s, flaw))
 		}
-		switch {
-		case s.stays || s.isAnswered:
-		case s.isTested || s.has(Client) || s.has(Pod):
+		switch forAll, forAny := s.answered(); {
+		case s.stays || forAll:
+		case s.isTested || s.has(Client) && !forAny || s.has(Pod):
 			r.Add(name, Limit{Code: Unanswered})
 		default:
 			r.Add(name, Limit{Code: NoTestRequest})
@@ -140,7 +149,7 @@ func (w *Watch) fate(s *service, key callerKey, c *caller, until time.Time, arri
 		return Failing
 	case c.mayLeave && slices.ContainsFunc(c.workloads, func(name string) bool { return arrived[name] }):
 		return Arrived
-	case c.arrived && c.after >= 0 && c.after < arrivedBytes*c.before:
+	case c.arrived && c.after >= 0 && c.after < arrivedBytes*c.before && (s.takers == 0 || c.takers < s.takers):
 		return Thinned
 	case c.arrived:
 		return Arrived
@@ -217,7 +226,7 @@ func (w *Watch) queryLimits(s *service) (limits []Limit) {
 	if needed := s.first.Load.Window.AsDuration() + queryDelay; w.Restored.Sub(w.Shifted) < needed {
 		limits = append(limits, Limit{Code: ShortHold, Needs: catalog.Duration(needed)})
 	}
-	if !isVisible(&s.first) {
+	if !isVisible(&s.first) || s.query.mayBeTests(&s.first) {
 		limits = append(limits, Limit{Code: SmallLoad})
 	}
 	return limits
@@ -263,6 +272,28 @@ func (s *service) has(source Source) bool {
 		}
 	}
 	return false
+}
+
+// answered reports whether calls are known to succeed where the traffic has moved, and whether those of any client have. A client
+// speaks for the callers that report no outcomes only if it is busy, and has moved as they have, or has taken over from its workload.
+func (s *service) answered() (forAll, forAny bool) {
+	moved := map[string]bool{}
+	isUsed := s.first.Load.GetRequestsPerSecond() > 0
+	for _, c := range s.callers {
+		isUsed = isUsed || c.isMember
+		for _, workload := range c.workloads {
+			moved[workload] = moved[workload] || c.isMember && c.mayLeave
+		}
+	}
+	speaksForAll := s.first.OnlyReporting || !isUsed
+	for key, c := range s.callers {
+		hasMoved := c.isMember || slices.ContainsFunc(c.workloads, func(name string) bool { return moved[name] })
+		if key.source == Client && c.arrived {
+			forAny = true
+			forAll = forAll || speaksForAll || c.isBusy && hasMoved
+		}
+	}
+	return forAll || s.isAnswered, forAny
 }
 
 // hasMembers reports whether the scope has a caller whose arrival only a server can show.

@@ -65,6 +65,12 @@ func isVisible(first *Account) bool {
 	return first.Load.GetRequestsPerSecond() > visibleShare*elsewhere
 }
 
+// mayBeTests reports whether the load has arrived only if the query does not count the test requests, which is unknown.
+func (q *query) mayBeTests(first *Account) bool {
+	needed := arrivedShare * first.Load.RequestsPerSecond
+	return q.gained >= needed && q.gained-first.TestLoad < needed
+}
+
 // fate returns what has happened to the load, which must have been above zero.
 func (q *query) fate(first *Account) Fate {
 	before := first.Load.RequestsPerSecond
@@ -73,9 +79,9 @@ func (q *query) fate(first *Account) Fate {
 		return Stayed
 	case q.left.IsZero() || !isVisible(first):
 		return Unknown
-	case q.gained >= arrivedShare*before:
+	case q.gained-first.TestLoad >= arrivedShare*before:
 		return Arrived
-	case !q.isComplete:
+	case !q.isComplete || q.mayBeTests(first):
 		return Unknown
 	case q.gained < vanishedShare*before && before*first.Load.Window.AsDuration().Seconds() >= visibleCalls:
 		return Vanished

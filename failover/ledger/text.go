@@ -164,11 +164,11 @@ func (l Limit) Clause() string {
 	case ZeroLoad:
 		return "the load query showed no traffic before the drill, so it cannot show that any left; correct capacity.load"
 	case SmallLoad:
-		return "the load is too small to be found again among that of the other regions"
+		return "the load is too small to be found again among that of the other regions and the test requests; drill at a busier time"
 	case ShortHold:
 		return fmt.Sprintf("the hold is too short to see where the traffic went; choose one of at least %s", time.Duration(l.Needs))
 	case NoTestRequest:
-		return "no client reports whether its calls succeed; set testRequest in the ResolutionPolicy"
+		return "no client reports whether its calls succeed, or none that is busy and moves; set testRequest in the ResolutionPolicy"
 	case Unanswered:
 		return "no call succeeded while the traffic was away"
 	case Stays:

@@ -24,6 +24,8 @@ const (
 	// A reporting client is overdue after overdueCalls of its calls, and any caller after three of its pauses, but not before
 	// minSilence.
 	overdueCalls, minSilence = 50, 12 * time.Second
+	// busyRate is the calls a second from which a client can speak for the callers that report no outcomes.
+	busyRate = 1
 )
 
 // Times are those of a drill. No call should reach its scope from Deadline until Restored.
@@ -74,9 +76,11 @@ type service struct {
 	seenUntil  time.Time
 	callers    map[callerKey]*caller
 	hasTooMany bool
-	// isTested is true if it gets test requests, and isAnswered once a call or a test request has succeeded in the hold.
+	// isTested is true if it gets test requests, and isAnswered once one of them or a pod's connection has succeeded in the hold.
 	isTested, isAnswered bool
-	query                query
+	// takers is the number of servers that take over from the scope. It is known only if machines see callers.
+	takers int
+	query  query
 }
 
 // server says for which time a machine has seen all callers of an endpoint.
@@ -110,7 +114,11 @@ type caller struct {
 	patience, overdue time.Duration
 	// before is its rate at the beginning, and after its highest rate outside the scope once the averages had followed, or -1.
 	before, after float64
-	stay          arrivals.Stay
+	// takers counts the servers that take over and have seen it in the hold.
+	takers int
+	// isBusy is true if a client has reported enough calls outside the scope for their failures to be noticed.
+	isBusy bool
+	stay   arrivals.Stay
 	// isRelayed is true for an address whose arrival the caller's own node shows. pod names the pod that matters most of a workload,
 	// or the one at an address.
 	isRelayed bool
@@ -180,9 +188,13 @@ func (w *Watch) Note(look *Look, services []*catalog.Service) {
 		}
 		for _, c := range s.callers {
 			c.open = 0
+			c.takers = 0
 		}
 		w.noteServers(s, look.At, isFirst)
 		w.noteMachines(s, look, isFirst)
+		if s.has(Machine) {
+			w.noteTakers(s, look, look.takersOf(current, w.scope))
+		}
 		w.noteClients(s, look, isFirst)
 		w.notePods(s, look, isFirst)
 		s.query.note(&s.first, &s.last, w.Times, look.At)
@@ -307,6 +319,17 @@ func (w *Watch) noteMachines(s *service, look *Look, isFirst bool) {
 	}
 }
 
+// noteTakers counts for each caller how many of the servers that take over have seen it.
+func (w *Watch) noteTakers(s *service, look *Look, takers []string) {
+	s.takers = len(takers)
+	isOther := func(out Server) bool { return !slices.Contains(takers, out.Name) }
+	for _, call := range Calls(slices.DeleteFunc(slices.Clone(s.last.Outside), isOther)) {
+		if look.At.Add(-call.Ago()).After(w.Shifted) {
+			s.caller(callerKey{source: Machine, name: call.Address}).takers++
+		}
+	}
+}
+
 // noteClients takes the calls that clients have reported themselves.
 func (w *Watch) noteClients(s *service, look *Look, isFirst bool) {
 	since := look.At.Add(-look.ClientWindow - reportDelay)
@@ -342,7 +365,7 @@ func (w *Watch) noteClients(s *service, look *Look, isFirst bool) {
 			c.outside = look.At
 			if row.HasSucceeded && !look.At.Add(-look.ClientWindow).Before(w.Shifted) {
 				c.arrived = true
-				s.isAnswered = true
+				c.isBusy = c.isBusy || row.Outcomes >= busyRate
 			}
 		}
 	}

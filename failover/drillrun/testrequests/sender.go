@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// interval is the time between the requests to one service, unless that would exceed maxRate for all together.
-	interval = 250 * time.Millisecond
-	maxRate  = 200
+	// Rate is how many requests a second a region sends to one service, unless that would exceed maxRate for all together.
+	Rate, maxRate = 4, 200
+	interval      = time.Second / Rate
 	// MaxServices is how many services get requests at one time.
 	MaxServices = 200
 	// keptFor is how long a result waits to be read.
