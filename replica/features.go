@@ -48,6 +48,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 	whatIf := &whatif.Service{
 		Catalog: r.catalog,
 		Graph:   r.calls.Graph,
+		Callers: r.drills.Callers,
 		Traffic: func() map[catalog.ServiceName]map[string]float64 { return drillrun.MeasuredTraffic(r.signals) },
 		Voters:  &whatif.Voters{Members: r.members, Peers: r.peers, Stats: r.region.Stats, Alive: r.gossip.Alive},
 	}

@@ -58,7 +58,7 @@ func (w *World) obstacles(d catalog.Drill) []string {
 	if d.Kind == catalog.DrillFault && len(d.Alarms) == 0 && !calljudge.Enforced(&d) {
 		return []string{faultUnjudged}
 	}
-	if d.Kind != catalog.DrillEvacuate || w.Callers == nil {
+	if d.Kind != catalog.DrillEvacuate || w.Callers == nil || w.NeedsNoProof {
 		return nil
 	}
 	watch := ledger.NewWatch(d.Scope, ledger.TimesOf(&d, w.Callers.At), w.Services, w.Graph.NamesOf)

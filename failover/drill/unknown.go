@@ -70,7 +70,7 @@ func (ev *evaluator) doubts() []string {
 	var load whatif.Doubts
 	for _, s := range ev.world.Services {
 		if moves[s.Name.String()] {
-			load.Add(s.Name, whatif.LoadDoubts(s, ev.before)...)
+			load.Add(s.Name, whatif.LoadDoubts(s, ev.before, ev.world.Callers)...)
 		}
 	}
 	return load.Sentences()

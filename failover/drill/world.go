@@ -29,8 +29,10 @@ type World struct {
 	Polls outside.Polls
 	// Standbys has the findings of the test requests that were sent for a plan.
 	Standbys []Finding
-	// Callers lets a plan say why the drill could not pass. It may be nil.
+	// Callers lets a plan say whose demand is known, and why the drill could not pass. It may be nil.
 	Callers *ledger.Look
+	// NeedsNoProof is true in the plan of an evacuation, which has no verdict.
+	NeedsNoProof bool
 }
 
 // without returns the conditions without the effect of the drill with this ID.

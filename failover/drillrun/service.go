@@ -87,7 +87,7 @@ func (s *Service) PlanDrill(ctx context.Context, r *pb.PlanDrillRequest) (*pb.Pl
 		return nil, err
 	}
 	world := s.PlanWorld(ctx, d.Scope.Region)
-	if s.Callers != nil && d.Kind == catalog.DrillEvacuate {
+	if s.Callers != nil && d.Kind != catalog.DrillFault {
 		world.Callers = s.Callers(ctx, d.Scope, time.Time{})
 	}
 	if s.TestStandbys != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drill"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/locality"
@@ -43,8 +44,12 @@ func (s *Service) Plan(ctx context.Context, r *evacuationpb.StartRequest) (*evac
 		asking, cancel = context.WithTimeout(ctx, hurryTimeout)
 		defer cancel()
 	}
+	var callers *ledger.Look
+	testing.Go(func() { callers = s.Callers(asking, e.Scope, time.Now()) })
 	world := s.World(asking, e.Scope.Region)
 	testing.Wait()
+	world.Callers = callers
+	world.NeedsNoProof = true
 	world.Standbys = standbys
 	plan, err := json.Marshal(makePlan(world, e))
 	if err != nil {

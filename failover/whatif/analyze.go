@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/locality"
@@ -111,6 +112,7 @@ func (w *World) follow(services []*catalog.Service) []*followed {
 func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Analysis {
 	w.Conditions = withoutDrills(w.Conditions)
 	w.Factor = cmp.Or(w.Factor, 1)
+	w.Callers = cmp.Or(w.Callers, &ledger.Look{Conditions: w.Conditions})
 	selection := catalog.Scope{Service: only}
 	services := slices.DeleteFunc(slices.Clone(w.Services), func(s *catalog.Service) bool { return !selection.Concerns(s.Name) })
 	traffic := w.follow(services)
@@ -121,7 +123,7 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 	anyWorks := false
 	for _, s := range services {
 		f := footprintOf(s, w.Conditions, nil)
-		loadDoubts[s] = LoadDoubts(s, w.Conditions)
+		loadDoubts[s] = LoadDoubts(s, w.Conditions, w.Callers)
 		anyWorks = anyWorks || len(f.remaining) > 0
 		if f.outside && len(f.remaining) == 0 {
 			down = append(down, s.Name.String())
@@ -148,6 +150,8 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 		loss.UnknownCount = w.addDoubts(&doubts, lost, loadDoubts, services)
 		if only == (catalog.ServiceName{}) {
 			loss.UnknownCount += w.addUnexported(&doubts, lost)
+		} else if loss.Verdict == OK && loss.UnknownCount == 0 {
+			loss.UnknownCount = w.addUnseenCallees(&doubts, lost, only, needed.Services)
 		}
 		markUnknown(loss)
 		if len(lost) == 1 && lost[0].Cluster == "" {

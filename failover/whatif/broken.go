@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/telemetry/callgraph"
@@ -18,6 +19,8 @@ type World struct {
 	Services   []*catalog.Service
 	Conditions *catalog.Conditions
 	Graph      callgraph.Graph
+	// Callers says whether a source sees all callers of a service. Without it, only those of a service with mTLS are known.
+	Callers *ledger.Look
 	// Traffic has the reported requests per second, by service and by the region of the clients.
 	Traffic map[catalog.ServiceName]map[string]float64
 	// Members has the replicas of each region that has them in several clusters. An entry is nil if the voters are unknown.

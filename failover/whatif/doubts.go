@@ -1,12 +1,14 @@
 package whatif
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/demand"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
@@ -43,9 +45,10 @@ func (d *Doubts) Sentences() (sentences []string) {
 	return brief.Most(sentences, maxDoubts)
 }
 
-// LoadDoubts returns why an overload of a service cannot be predicted.
-func LoadDoubts(s *catalog.Service, c *catalog.Conditions) (reasons []string) {
-	if policy, _ := c.Policy(s.Name); policy.Capacity == nil {
+// LoadDoubts returns why an overload of a service cannot be predicted. look may be nil.
+func LoadDoubts(s *catalog.Service, c *catalog.Conditions, look *ledger.Look) (reasons []string) {
+	policy, _ := c.Policy(s.Name)
+	if policy.Capacity == nil {
 		return []string{"an overload cannot be predicted, because no ResolutionPolicy declares a capacity"}
 	}
 	for _, gap := range demand.Gaps(s, c) {
@@ -54,10 +57,16 @@ func LoadDoubts(s *catalog.Service, c *catalog.Conditions) (reasons []string) {
 		}
 		reasons = append(reasons, gap.Found)
 	}
-	if len(reasons) == 0 && !HasDemand(s, c) {
-		reasons = append(reasons, "no demand is known; for clients that send no load reports, set capacity.load or capacity.unreportedDemand")
+	if len(reasons) > 0 {
+		return reasons
 	}
-	return reasons
+	if unseen := unseenDemand(s, policy.Capacity, cmp.Or(look, &ledger.Look{Conditions: c})); unseen != "" {
+		return []string{unseen}
+	}
+	if !HasDemand(s, c) {
+		return []string{"no demand is known; for clients that send no load reports, set capacity.load or capacity.unreportedDemand"}
+	}
+	return nil
 }
 
 // overdueNotes names the services whose verdicts rest on the last value of a query that fails.

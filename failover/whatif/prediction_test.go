@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/test/support/suite"
 )
 
@@ -82,7 +83,9 @@ func predictAndCause(t *testing.T, random *rand.Rand) (verdict string, fails boo
 		place.Zone = lost[0].Zone
 	}
 	asked := pick(random, f.regions).catalog
-	analysis := Analyze(World{Services: asked.Services(), Conditions: asked.Conditions()}, []Outage{{place}}, catalog.ServiceName{})
+	world := World{Services: asked.Services(), Conditions: asked.Conditions()}
+	world.Callers = &ledger.Look{Conditions: world.Conditions, View: f.served(t.Context())}
+	analysis := Analyze(world, []Outage{{place}}, catalog.ServiceName{})
 	verdict = analysis.GetLosses()[0].GetVerdict()
 
 	after := f.lose(random, region, lost, how)

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/internal/api/whatifpb"
@@ -29,6 +30,7 @@ type Service struct {
 	whatifpb.UnimplementedWhatIfServer
 	Catalog *catalog.Catalog
 	Graph   func(context.Context) callgraph.Graph
+	Callers ledger.Reader
 	// Traffic returns [World.Traffic].
 	Traffic func() map[catalog.ServiceName]map[string]float64
 	Voters  *Voters
@@ -70,6 +72,7 @@ func (s *Service) Analyze(ctx context.Context, r *whatifpb.AnalyzeRequest) (*wha
 	}
 	var asking sync.WaitGroup
 	asking.Go(func() { w.Members = s.Voters.ByRegion(ctx, w.Conditions) })
+	asking.Go(func() { w.Callers = s.Callers(ctx, catalog.Scope{}, time.Now().Add(-callersWindow)) })
 	w.Graph = s.Graph(ctx)
 	asking.Wait()
 	everything := len(lost) == 0 && r.GetService() == "" && w.Factor == 1

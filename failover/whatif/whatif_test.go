@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/locality"
@@ -70,11 +71,12 @@ func demanded(s *catalog.Service, demand sizes) *catalog.Service {
 func newWorld(services ...*catalog.Service) World {
 	const near, far = 80 * time.Millisecond, 150 * time.Millisecond
 	slices.SortFunc(services, func(a, b *catalog.Service) int { return a.Name.Compare(b.Name) })
+	capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us": 0}} // all its clients report
 	return World{Services: services, Conditions: &catalog.Conditions{
 		Region:    "us",
 		Reach:     map[string]catalog.Reach{"asia": catalog.Reachable, "eu": catalog.Reachable, "us": catalog.Reachable},
 		Distances: map[string]map[string]time.Duration{"us": {"eu": near, "asia": far}, "asia": {"eu": near, "us": far}, "eu": {"us": near, "asia": far}},
-		Policies:  map[string]catalog.Policy{"shop/checkout": {Capacity: &catalog.Capacity{RequestsPerEndpoint: 100}}},
+		Policies:  map[string]catalog.Policy{"shop/checkout": {Capacity: capacity}},
 	}}
 }
 
@@ -138,6 +140,16 @@ func TestAnalyzeIsOKOnlyIfNothingIsUnknown(t *testing.T) {
 		return catalog.Demand{Client: catalog.Locality{Region: region}, Source: source, Problem: problem}
 	}
 	load := &catalog.LoadQuery{Prometheus: "main", Query: "load"}
+	queried := []catalog.Demand{entry("eu", catalog.Queried, ""), entry("us", catalog.Queried, "")}
+	loads := func(inEU, inUS bool) []*arrivalspb.Load {
+		return []*arrivalspb.Load{
+			{Service: "shop/checkout", Region: "eu", HasSeenTraffic: inEU},
+			{Service: "shop/checkout", Region: "us", HasSeenTraffic: inUS},
+		}
+	}
+	envoy := []*arrivalspb.Client{{Caller: "spiffe://td/ns/shop/sa/edge", ClientRegion: "us", Service: "shop/checkout", Region: "us", Requests: 2}}
+	checkout := func() *catalog.Service { return service("checkout", sizes{"us/a": 2, "us/b": 2, "eu/a": 4}) }
+	machines := func(callers ...string) []*arrivalspb.Endpoint { return reportsOf(checkout(), callers...) }
 	for _, c := range []struct {
 		name     string
 		capacity catalog.Capacity
@@ -145,15 +157,30 @@ func TestAnalyzeIsOKOnlyIfNothingIsUnknown(t *testing.T) {
 		change   func(*World)
 		want     string
 	}{
-		{name: "all clients report"},
-		{name: "no demand", change: func(w *World) { w.Services[0].Demand = nil }, want: "no demand is known"},
+		{name: "no lookups, and nothing sees the callers", want: "nothing shows that there are none"},
+		{name: "mTLS", change: requireMTLS},
+		{name: "machines see only the client that reports", change: seeing(&list{Endpoints: machines("10.9.0.1"), Clients: envoy})},
+		{
+			name: "they see a second caller", want: "more callers than report their demand, among 10.9.0.1, 10.9.0.2",
+			change: seeing(&list{Endpoints: machines("10.9.0.1", "10.9.0.2"), Clients: envoy}),
+		},
+		{name: "one machine does not report", change: seeing(&list{Endpoints: machines()[1:], Clients: envoy}), want: "nothing shows"},
+		{name: "no demand", change: func(w *World) { requireMTLS(w); w.Services[0].Demand = nil }, want: "no demand is known"},
+		{
+			name: "a query that is always 0", capacity: catalog.Capacity{Load: load}, demand: queried, want: "no traffic in eu, us",
+			change: seeing(&list{Loads: loads(false, false)}),
+		},
+		{
+			name: "it is 0 where a client calls", capacity: catalog.Capacity{Load: load}, demand: queried, want: "no traffic in us,",
+			change: seeing(&list{Loads: loads(true, false), Clients: envoy}),
+		},
 		{name: "lookups", demand: []catalog.Demand{entry("eu", catalog.LookedUp, "")}, want: "clients look it up in eu"},
 		{
 			name: "lookups with a declared demand", demand: []catalog.Demand{entry("eu", catalog.LookedUp, "")},
 			capacity: catalog.Capacity{UnreportedDemand: map[string]uint32{"eu": 1}},
 		},
 		{
-			name: "a query", capacity: catalog.Capacity{Load: load},
+			name: "a query, and an idle standby", capacity: catalog.Capacity{Load: load}, change: seeing(&list{Loads: loads(false, true)}),
 			demand: []catalog.Demand{entry("asia", catalog.LookedUp, ""), entry("eu", catalog.Queried, ""), entry("us", catalog.Queried, "")},
 		},
 		{
@@ -161,9 +188,9 @@ func TestAnalyzeIsOKOnlyIfNothingIsUnknown(t *testing.T) {
 			demand: []catalog.Demand{entry("eu", catalog.Queried, "refused"), entry("us", catalog.Queried, "")},
 		},
 		{name: "a silent region", change: func(w *World) { w.Conditions.Reach["eu"] = catalog.ControlPlaneLost }, want: "only the last known"},
-		{name: "no health check", change: func(w *World) { w.Services[0].Backends[1].Set.Check = nil }, want: "may not be noticed"},
+		{name: "no health check", change: func(w *World) { w.Services[0].Backends[1].Set.Check = nil; requireMTLS(w) }, want: "may not be noticed"},
 	} {
-		s := demanded(service("checkout", sizes{"us/a": 2, "us/b": 2, "eu/a": 4}), sizes{"us/a": 100, "eu/a": 100})
+		s := demanded(checkout(), sizes{"us/a": 100, "eu/a": 100})
 		s.Demand = append(s.Demand, c.demand...)
 		w := newWorld(s)
 		c.capacity.RequestsPerEndpoint = 100
