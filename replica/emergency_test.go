@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/test/support/suite"
 )
 
-var emergencySeeds = flag.Uint64("seeds", 0, "how many seeds TestEmergencies or TestRestores plays, from FEDERATOR_SEED on")
+var emergencySeeds = flag.Uint64("seeds", 0, "how many seeds TestEmergencies, TestRestores or TestVerdicts plays, from FEDERATOR_SEED on")
 
 // rareState is a state that a large batch of seeds must reach, or its invariants would hold for want of a chance to fail.
 type rareState string

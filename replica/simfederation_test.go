@@ -49,6 +49,8 @@ type simFederation struct {
 	reached     sync.Map // the keys are the rareStates of this run
 	// maxClockError is the most that any clock has been wrong.
 	maxClockError time.Duration
+	// alarmCredentials is that setting of all replicas.
+	alarmCredentials string
 }
 
 type simRegion struct {
@@ -188,7 +190,8 @@ func (f *simFederation) violation(format string, args ...any) {
 	f.t.Fail()
 }
 
-func (f *simFederation) create(layouts []simLayout) {
+// found starts the replicas of a federation without services.
+func (f *simFederation) found(layouts []simLayout) {
 	f.recoveryKey = must.Get(identity.NewSealKey())
 	first := f.newNode(f.newRegion(layouts[0].Clusters))
 	must.Get(Init(InitOptions{Place: first.place, TrustDomain: "test.example", RecoveryRecipient: f.recoveryKey.Recipient()}))
@@ -202,6 +205,10 @@ func (f *simFederation) create(layouts []simLayout) {
 			must.OK(f.t, f.retry(func() error { return f.join(first, region) }))
 		}
 	}
+}
+
+func (f *simFederation) create(layouts []simLayout) {
+	f.found(layouts)
 	for _, region := range f.regions {
 		for _, n := range region.nodes[:len(region.clusters)] {
 			must.OK(f.t, f.retry(func() error { return f.publishWeb(n) }))
@@ -327,7 +334,7 @@ func commandContext() (context.Context, context.CancelFunc) {
 
 func (f *simFederation) start(n *simNode) {
 	defer replay.UseClock(&n.clockError)()
-	cfg := Config{DataDir: n.place.DataDir}
+	cfg := Config{DataDir: n.place.DataDir, AlarmCredentials: f.alarmCredentials}
 	cfg.Listen.Peer = n.place.PeerAddress
 	cfg.Listen.Gossip = n.place.GossipAddress
 	cfg.Advertise.Peer = n.place.PeerAddress
