@@ -199,13 +199,18 @@ func (s *shop) drill(flags ...string) (out string, code int, restored time.Time)
 	return string(printed), cmd.ProcessState.ExitCode(), restored
 }
 
-// The table in docs/reference/measurements.md has the figures that this test logs.
-func TestRealClientsAreSeenAndMoved(t *testing.T) {
+// newSiteWithResolver returns west and east. The clients of west can use its replica as their name server.
+func newSiteWithResolver(t *testing.T) site {
 	place := world.New(t, "west", "east")
 	west := place.Place("west", "west-0")
 	west.DNS = strings.Replace(west.DNS, ":8600", ":53", 1) // the clients' resolv.conf cannot name a port
 	west.Init()
-	w := newSite(place, world.Region{Name: "east"})
+	return newSite(place, world.Region{Name: "east"})
+}
+
+// The table in docs/reference/measurements.md has the figures that this test logs.
+func TestRealClientsAreSeenAndMoved(t *testing.T) {
+	w := newSiteWithResolver(t)
 	programs := w.programs()
 	w.run("evacuation", func(w site) { w.newShop("evacuated", programs).testEvacuation() })
 	w.run("drill", func(w site) { w.newShop("drilled", programs).testDrill() })
