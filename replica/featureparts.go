@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/kube"
+	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/kube/deadnodes"
 	"github.com/federator/federator/mesh/eastwest"
 	"github.com/federator/federator/node/keeper"
@@ -160,9 +161,13 @@ func (r *featureParts) openKubernetes() (err error) {
 
 // openNodes builds the counterpart of the daemons on the nodes of the local Kubernetes cluster.
 func (r *featureParts) openNodes() error {
-	config := keeper.Config{Self: r.info.Replica, Catalog: r.catalog, Exchange: r.exchange, TTL: time.Duration(*r.cfg.DNS.TTL)}
+	config := keeper.Config{
+		Self: r.info.Replica, Catalog: r.catalog, Exchange: r.exchange, CallerOf: xdsserver.CallerOf, TTL: time.Duration(*r.cfg.DNS.TTL),
+	}
 	if r.kube != nil {
 		config.Cluster = r.kube.Pods
+		config.DeadPods = r.kube.DeadNodes.Addresses
+		config.Review = attest.New(r.kube.API.Core, r.info.Replica.Cluster, r.info.TrustDomain).Review
 	}
 	r.nodes = keeper.New(config)
 	r.arrivals.Nodes = r.nodes.Arrivals

@@ -55,3 +55,13 @@ func RequestTime(requestedAt string, created time.Time) (time.Time, error) {
 	}
 	return requested.UTC(), nil
 }
+
+const (
+	// NodeDaemon names the DaemonSet on each node, its account and its role. NodeDaemonNamespace admits pods with access to their
+	// node, which federator's own namespace does not.
+	NodeDaemon, NodeDaemonNamespace = "federator-node", "kube-system"
+	// NodeTokenHeader carries a daemon's projected token to a replica.
+	NodeTokenHeader = "federator-node-token"
+	// TrustConfigMap has the replicas' addresses and the pins of the roots, for federator's other pods.
+	TrustConfigMap = "federator-gateway-trust"
+)

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/kubenames"
 )
 
 const (
@@ -85,7 +86,7 @@ func (r *Reviewer) Review(ctx context.Context, token string) (Pod, error) {
 // audienceFor returns the audience that a token must have. federator's gateways may use a fixed one, because their manifests are applied
 // before the trust domain is known. c is unverified, but a token with forged claims fails the review.
 func (r *Reviewer) audienceFor(c Claims) string {
-	ofGateway := slices.Contains([]string{catalog.GatewayAccount, "federator-ingress", "federator-egress"}, c.ServiceAccount)
+	ofGateway := slices.Contains([]string{catalog.GatewayAccount, "federator-ingress", "federator-egress", kubenames.NodeDaemon}, c.ServiceAccount)
 	if ofGateway && slices.Contains(c.Audiences, GatewayAudience) {
 		return GatewayAudience
 	}

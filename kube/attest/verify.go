@@ -33,7 +33,7 @@ type Pod struct {
 	Namespace, ServiceAccount string
 	Name, UID                 string
 	// Node is the pod's node, and Credential is the token's ID in the API server's audit log.
-	// Both are only logged, and are empty if the API server omits them.
+	// Both are empty if the API server omits them.
 	Node, Credential string
 }
 

@@ -3,6 +3,7 @@ package deadnodes
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/federator/federator/catalog"
@@ -25,6 +26,20 @@ func (w *Watcher) Reasons(service catalog.ServiceName) map[string]string {
 		reasons[pod.Endpoint.ID] = "its node " + pod.Node.Name + " does not answer"
 	}
 	return reasons
+}
+
+// Addresses lists the addresses of the withdrawn pods, in order.
+func (w *Watcher) Addresses() []netip.Addr {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var addresses []netip.Addr
+	for _, pods := range w.withdrawn {
+		for _, pod := range pods {
+			addresses = append(addresses, pod.Endpoint.Address)
+		}
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	return slices.Compact(addresses)
 }
 
 // Snapshot returns the withdrawn pods.

@@ -8,20 +8,19 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
 
-// gatewayTrustName is the ConfigMap with which the east-west gateways' pods find and verify the replicas.
-const gatewayTrustName = "federator-gateway-trust"
+	"github.com/federator/federator/catalog/kubenames"
+)
 
 // PublishGatewayTrust writes the gateways' environment variables, such as the pins of the roots, to the ConfigMap
 // federator-gateway-trust, if they differ. Gateways can trust that ConfigMap, because anyone who may change it could also change
 // the replicas' configuration.
 func (p *Pod) PublishGatewayTrust(ctx context.Context, data map[string]string) error {
-	config, err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Get(ctx, gatewayTrustName, metav1.GetOptions{})
+	config, err := p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Get(ctx, kubenames.TrustConfigMap, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
 		config = &corev1.ConfigMap{Data: data, ObjectMeta: metav1.ObjectMeta{
-			Name: gatewayTrustName, Labels: map[string]string{"app.kubernetes.io/name": "federator-gateway"},
+			Name: kubenames.TrustConfigMap, Labels: map[string]string{"app.kubernetes.io/name": "federator-gateway"},
 		}}
 		_, err = p.Core.CoreV1().ConfigMaps(p.Self.Namespace).Create(ctx, config, metav1.CreateOptions{})
 	case err == nil && !maps.Equal(config.Data, data):
@@ -31,5 +30,5 @@ func (p *Pod) PublishGatewayTrust(ctx context.Context, data map[string]string) e
 	if err == nil || apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) { // another replica was faster
 		return nil
 	}
-	return fmt.Errorf("write the ConfigMap %s: %w", gatewayTrustName, err)
+	return fmt.Errorf("write the ConfigMap %s: %w", kubenames.TrustConfigMap, err)
 }

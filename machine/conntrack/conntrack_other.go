@@ -9,3 +9,6 @@ import (
 
 // List fails, because it needs Linux.
 func List(func(netip.AddrPort) bool) ([]Entry, error) { return nil, errors.ErrUnsupported }
+
+// DeleteUnanswered fails, because it needs Linux.
+func DeleteUnanswered(func(netip.AddrPort) bool) error { return errors.ErrUnsupported }

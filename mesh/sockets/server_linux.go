@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/net/bpf"
@@ -153,7 +154,7 @@ func (n Namespace) FindFiles() map[uint32]File {
 	processes, _ := os.ReadDir("/proc") // without it, no file is found
 	for _, process := range processes {
 		if pid, err := strconv.Atoi(process.Name()); err == nil && n.Has(pid) {
-			maps.Copy(found, filesOf(pid))
+			maps.Copy(found, FilesOf(pid))
 		}
 	}
 	return found
@@ -162,11 +163,12 @@ func (n Namespace) FindFiles() map[uint32]File {
 // Listens reports whether a process has a listener on one of some ports.
 func Listens(pid int, ports []uint16) bool {
 	listeners, _ := Namespace{}.listPorts(1<<Listen, ports) // after an error there is none
-	files := filesOf(pid)
+	files := FilesOf(pid)
 	return slices.ContainsFunc(listeners, func(s TCP) bool { return files[s.Inode] != File{} })
 }
 
-func filesOf(pid int) map[uint32]File {
+// FilesOf returns the sockets of one process, by inode.
+func FilesOf(pid int) map[uint32]File {
 	found := map[uint32]File{}
 	paths, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/fd/*") // the pattern is valid
 	for _, path := range paths {
@@ -184,6 +186,19 @@ func filesOf(pid int) map[uint32]File {
 // Shutdown ends a connection of another process in the orderly way, so that both its program and its peer read an end of file.
 // It needs the permission to trace that process. It does nothing if the file is no longer that of the connection.
 func Shutdown(s TCP, f File) error {
+	return borrow(s, f, func(fd int) { _ = unix.Shutdown(fd, unix.SHUT_RDWR) }) // it fails only if the connection has ended
+}
+
+// Abort is like [Shutdown], but its program gets ECONNRESET. Unlike [Namespace.Reset], it needs no option of the kernel.
+func Abort(s TCP, f File) error {
+	return borrow(s, f, func(fd int) {
+		nowhere := unix.RawSockaddr{Family: unix.AF_UNSPEC} // connect(2) dissolves the association
+		_, _, _ = unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&nowhere)), unsafe.Sizeof(nowhere))
+	})
+}
+
+// borrow calls use with a copy of another process's socket.
+func borrow(s TCP, f File, use func(fd int)) error {
 	if f.process == 0 {
 		return errors.New("its process belongs to another user, or to another container")
 	}
@@ -200,7 +215,7 @@ func Shutdown(s TCP, f File) error {
 	}
 	defer unix.Close(fd)
 	if cookie, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_COOKIE); err == nil && cookie == s.ID.Cookie() {
-		_ = unix.Shutdown(fd, unix.SHUT_RDWR) // it fails only if the connection has ended
+		use(fd)
 	}
 	return nil
 }

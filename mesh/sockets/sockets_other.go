@@ -51,3 +51,9 @@ func (Namespace) Has(int) bool { return false }
 
 // Connect fails, because it needs Linux.
 func (Namespace) Connect(context.Context, netip.AddrPort) error { return errors.ErrUnsupported }
+
+// Abort fails, because it needs Linux.
+func Abort(TCP, File) error { return errors.ErrUnsupported }
+
+// FilesOf finds none, because it needs Linux.
+func FilesOf(int) map[uint32]File { return nil }

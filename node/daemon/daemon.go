@@ -18,6 +18,8 @@ import (
 
 	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/rescue"
+	"github.com/federator/federator/mesh/sockets"
 )
 
 // reconnectAfter is the pause between two streams.
@@ -40,6 +42,7 @@ type daemon struct {
 	pods    *pods
 	servers *servers
 	targets *targets
+	rescuer *rescue.Rescuer
 	// reports has those that wait to be sent.
 	reports chan *nodespb.Report
 }
@@ -52,11 +55,13 @@ func Run(ctx context.Context, c Config) error {
 		return err
 	}
 	d.servers = newServers(d.pods, d.report, c.Log)
+	d.rescuer = rescue.New(rescue.Clients{IsNode: true, Open: d.pods.openClients, Files: sockets.Namespace.FindFiles}, c.Log)
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { d.pods.informer.RunWithContext(ctx) })
 	running.Go(func() { d.servers.run(ctx) })
 	running.Go(func() { d.reportFlows(ctx) })
+	running.Go(func() { d.rescuer.Run(ctx) })
 	var warned time.Time
 	for ctx.Err() == nil {
 		err := d.follow(ctx, &running)
@@ -86,6 +91,7 @@ func (d *daemon) follow(ctx context.Context, running *sync.WaitGroup) error {
 		return err
 	}
 	defer d.targets.forget()
+	defer d.rescuer.Replace(nil)
 	defer d.servers.disconnect()
 	for len(d.reports) > 0 { // a replica dates a report by its arrival
 		<-d.reports
@@ -109,6 +115,12 @@ func (d *daemon) follow(ctx context.Context, running *sync.WaitGroup) error {
 			d.Log.Info("connected to a replica")
 		}
 		d.targets.follow(next)
+		for _, t := range next.Targets {
+			// An endpoint that had left before this stream has no connections that wait.
+			if address, err := netip.ParseAddrPort(t.Address); err == nil && (!isFirst || t.State > nodespb.TargetState_TARGET_STATE_LEFT) {
+				d.rescuer.Mark(address, rescue.State(t.State))
+			}
+		}
 		if next.Servers != nil {
 			d.servers.follow(next.Servers, isFirst)
 		}

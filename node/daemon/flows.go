@@ -80,6 +80,9 @@ func (d *daemon) look(f *flows) *nodespb.Flows {
 	}
 	f.note(entries, pods, own, now)
 	out := f.report(now)
+	if err := d.rescuer.Err(); err != nil {
+		out.RescueProblem = err.Error()
+	}
 	for _, address := range own {
 		out.NodeAddresses = append(out.NodeAddresses, address.String())
 	}

@@ -159,6 +159,21 @@ func (p *pods) open(uid string) (sockets.Namespace, error) {
 	return namespace, err
 }
 
+// openClients is for [rescue.Clients]. A sidecar finds other endpoints by itself, and a gateway's connections end with those of its clients.
+func (p *pods) openClients(addresses map[netip.Addr]bool) (namespaces []sockets.Namespace) {
+	opened := map[string]bool{}
+	for address, one := range p.all() {
+		if addresses != nil && !addresses[address] || !one.ended.IsZero() || one.hasSidecar || one.isGateway || one.hasHostNetwork || opened[one.uid] {
+			continue
+		}
+		opened[one.uid] = true
+		if namespace, err := p.open(one.uid); err == nil { // a pod without processes has no connections
+			namespaces = append(namespaces, namespace)
+		}
+	}
+	return namespaces
+}
+
 // findProcesses returns one process of each pod. The one with the lowest number is usually its sandbox, which lasts longest.
 func findProcesses() map[string]int {
 	found := map[string]int{}

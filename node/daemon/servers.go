@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -123,11 +124,10 @@ func (s *servers) reconcile(ctx context.Context, monitors *sync.WaitGroup) (isCo
 	orders := map[string][]lease.Order{}
 	for _, w := range wanted.GetAll() {
 		e, order, err := decode(w)
-		if p, isKnown := s.pods.at(e.Address); err == nil && isKnown && p.ended.IsZero() {
+		p, _ := s.pods.at(e.Address)
+		// Any user can list another namespace's pod in an EndpointSlice, and must not be able to close its connections.
+		if err == nil && strings.HasPrefix(p.name, e.Service.Namespace+"/") && p.ended.IsZero() && !p.hasHostNetwork {
 			e.CommandsPerSecond = p.probesPerSecond
-			if p.hasHostNetwork {
-				p.uid = "" // they share the daemon's namespace
-			}
 			endpoints[p.uid] = append(endpoints[p.uid], e)
 			orders[p.uid] = append(orders[p.uid], order)
 		}
@@ -156,7 +156,8 @@ func (s *servers) reconcile(ctx context.Context, monitors *sync.WaitGroup) (isCo
 func (s *servers) set(uid string, one *server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byPod[uid] = one; one == nil {
+	s.byPod[uid] = one
+	if one == nil {
 		delete(s.byPod, uid)
 	}
 	s.count.Store(int64(len(s.byPod)))
@@ -176,16 +177,14 @@ func decode(w *nodespb.Server) (e callers.Endpoint, order lease.Order, err error
 	return e, order, errors.Join(nameErr, addressErr, json.Unmarshal(w.Order, &order))
 }
 
-// start returns nil if the pod's namespace cannot be opened. That of the node has no UID.
+// start returns nil if the pod's namespace cannot be opened.
 func (s *servers) start(ctx context.Context, uid string, monitors *sync.WaitGroup) *server {
-	place := callers.Pod{Kubelet: nodeAddresses(), Pace: s.pace}
-	if uid != "" {
-		var err error
-		if place.Namespace, err = s.pods.open(uid); err != nil {
-			s.log.Debug("cannot watch a pod yet", "pod", uid, "error", err)
-			return nil
-		}
+	namespace, err := s.pods.open(uid)
+	if err != nil {
+		s.log.Debug("cannot watch a pod yet", "pod", uid, "error", err)
+		return nil
 	}
+	place := callers.Pod{Namespace: namespace, Kubelet: nodeAddresses(), Pace: s.pace}
 	ctx, cancel := context.WithCancel(ctx)
 	one := &server{all: s, stop: cancel, changed: make(chan struct{}, 1)}
 	one.monitor = callers.NewPodMonitor(place, one, s.log)

@@ -20,8 +20,10 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/machine/leases"
 	"github.com/federator/federator/peering/exchange"
@@ -48,6 +50,11 @@ type Config struct {
 	// Cluster is nil outside Kubernetes. The keeper then only asks other replicas.
 	Cluster  Cluster
 	Exchange *exchange.Exchange
+	// DeadPods returns the addresses of the cluster's exported pods on dead nodes, and Review the pod that a token is bound to.
+	DeadPods func() []netip.Addr
+	Review   func(ctx context.Context, token string) (attest.Pod, error)
+	// CallerOf returns the identity of a client of the xDS port.
+	CallerOf func(context.Context) identity.ID
 	// TTL is that of DNS answers.
 	TTL time.Duration
 }
@@ -57,10 +64,10 @@ type Stream = grpc.BidiStreamingServer[nodespb.Report, nodespb.Instructions]
 
 // Keeper serves the daemons that are connected to one replica.
 type Keeper struct {
-	nodespb.UnimplementedStandbysServer
+	nodespb.UnimplementedKeepersServer
 	Config
-	// connected wakes [Keeper.run] when a daemon has connected.
-	connected chan struct{}
+	// connected wakes [Keeper.run] when a daemon has connected, and hasFailedPods wakes [Keeper.findDeadPods].
+	connected, hasFailedPods chan struct{}
 
 	mu      sync.Mutex
 	nodes   map[string]*node
@@ -88,19 +95,26 @@ type node struct {
 
 // New returns a keeper without daemons.
 func New(c Config) *Keeper {
-	return &Keeper{Config: c, connected: make(chan struct{}, 1), nodes: map[string]*node{}, attempts: map[uint64]chan<- *nodespb.Attempt{}}
-}
-
-// Feature returns the loop that follows the catalog, and the service for other replicas.
-func (k *Keeper) Feature() feature.Feature {
-	return feature.Feature{
-		Run:      []func(context.Context) error{k.run},
-		Register: func(r grpc.ServiceRegistrar) { nodespb.RegisterStandbysServer(r, k) },
+	return &Keeper{
+		Config:        c,
+		connected:     make(chan struct{}, 1),
+		hasFailedPods: make(chan struct{}, 1),
+		nodes:         map[string]*node{},
+		attempts:      map[uint64]chan<- *nodespb.Attempt{},
 	}
 }
 
-// Serve serves the daemon of a node until its stream ends. The caller must have verified the node's name.
-func (k *Keeper) Serve(name string, stream Stream) error {
+// Feature returns the loops, and the services for daemons and for other replicas.
+func (k *Keeper) Feature() feature.Feature {
+	return feature.Feature{
+		Run:               []func(context.Context) error{k.run, k.findDeadPods},
+		RegisterForEnvoys: func(r grpc.ServiceRegistrar) { nodespb.RegisterNodesServer(r, gate{keeper: k}) },
+		Register:          func(r grpc.ServiceRegistrar) { nodespb.RegisterKeepersServer(r, k) },
+	}
+}
+
+// serve serves the daemon of a node until its stream ends.
+func (k *Keeper) serve(name string, stream Stream) error {
 	n := &node{changed: map[netip.AddrPort]bool{}, wake: make(chan struct{}, 1), watched: map[serverKey]*server{}}
 	k.mu.Lock()
 	k.nodes[name] = n // it replaces the stream of a daemon that has ended unnoticed
@@ -158,7 +172,7 @@ func (k *Keeper) take(n *node) *nodespb.Instructions {
 	n.next = nil
 	next.IsUrgent = n.isUrgent
 	for address := range n.changed {
-		next.Targets = append(next.Targets, &nodespb.Target{Address: address.String(), State: k.targets.state(address)})
+		next.Targets = append(next.Targets, &nodespb.Target{Address: address.String(), State: nodespb.TargetState(k.targets.state(address))})
 	}
 	clear(n.changed)
 	return next
@@ -217,7 +231,15 @@ func (k *Keeper) updateTargets(changes catalog.Changes) bool {
 	if k.targets == nil {
 		k.targets = newTargets()
 	}
-	changed := k.targets.update(k.Catalog, changes, time.Now())
+	k.tellTargets(k.targets.update(k.Catalog, changes, time.Now()))
+	if len(k.targets.failedIn) > 0 {
+		wait.Wake(k.hasFailedPods)
+	}
+	return true
+}
+
+// tellTargets passes changed targets on, and gives a new daemon all of them. The caller must hold the lock.
+func (k *Keeper) tellTargets(changed []netip.AddrPort) {
 	for _, n := range k.nodes {
 		addresses := changed
 		if !n.isCurrent {
@@ -231,7 +253,6 @@ func (k *Keeper) updateTargets(changes catalog.Changes) bool {
 		}
 		n.isCurrent = true
 	}
-	return true
 }
 
 // updateServers tells each daemon which of its pods to watch, and their orders.

@@ -38,7 +38,7 @@ func (k *Keeper) TryStandbys(ctx context.Context, scope catalog.Scope, regions [
 		if scope.Service != (catalog.ServiceName{}) {
 			r.Service = scope.Service.String()
 		}
-		return nodespb.NewStandbysClient(conn).Try(ctx, r)
+		return nodespb.NewKeepersClient(conn).Try(ctx, r)
 	}
 	sources := slices.Concat(exchange.Replicas(k.Exchange.Members.Siblings()), k.Exchange.Regions(regions))
 	var failures []*nodespb.Failure
@@ -49,7 +49,7 @@ func (k *Keeper) TryStandbys(ctx context.Context, scope catalog.Scope, regions [
 	return append(own, failures...)
 }
 
-// Try implements [nodespb.StandbysServer]. Only a trusted region may learn who calls.
+// Try implements [nodespb.KeepersServer]. Only a trusted region may learn who calls.
 func (k *Keeper) Try(ctx context.Context, r *nodespb.TryRequest) (*nodespb.TryResponse, error) {
 	if peer, _ := rpc.PeerID(ctx); !k.Catalog.Trusts(peer.Region) {
 		return nil, status.Errorf(codes.PermissionDenied, "it does not trust region %s", peer.Region)

@@ -1,14 +1,16 @@
 package keeper
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
-	"github.com/federator/federator/internal/api/nodespb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/rescue"
 )
 
 const (
@@ -19,19 +21,15 @@ const (
 	expireEvery = 10 * time.Second
 )
 
-// The states of a target, which [nodespb.TargetState] explains.
-const (
-	serving = nodespb.TargetState_TARGET_STATE_SERVING
-	left    = nodespb.TargetState_TARGET_STATE_LEFT
-)
-
 // use is one port of an endpoint. Several share an address if their pods are in several services, or behind one lane of a gateway.
 type use struct {
 	service catalog.ServiceName
 	// port is that of the service.
 	port                  uint16
 	region, cluster, zone string
-	state                 nodespb.TargetState
+	state                 rescue.State
+	// pod is the address of the endpoint in its own network, if it is a pod.
+	pod netip.Addr
 	// gone is when the endpoint left the catalog, or zero.
 	gone time.Time
 }
@@ -42,6 +40,8 @@ type targets struct {
 	byService map[catalog.ServiceName][]netip.AddrPort
 	// expires has the services with endpoints that are gone, and when the first of those is due.
 	expires map[catalog.ServiceName]time.Time
+	// failedIn has the regions in which a pod has failed since they were last asked for dead nodes.
+	failedIn map[string]bool
 }
 
 func newTargets() *targets {
@@ -49,11 +49,12 @@ func newTargets() *targets {
 		byAddress: map[netip.AddrPort][]use{},
 		byService: map[catalog.ServiceName][]netip.AddrPort{},
 		expires:   map[catalog.ServiceName]time.Time{},
+		failedIn:  map[string]bool{},
 	}
 }
 
 // state returns the mildest of the address's uses, because a connection to it may belong to any of them.
-func (t *targets) state(address netip.AddrPort) (mildest nodespb.TargetState) {
+func (t *targets) state(address netip.AddrPort) (mildest rescue.State) {
 	for i, u := range t.byAddress[address] {
 		if i == 0 || u.state < mildest {
 			mildest = u.state
@@ -98,7 +99,7 @@ func (t *targets) replace(name catalog.ServiceName, next map[netip.AddrPort][]us
 		for _, u := range t.byAddress[address] {
 			if u.gone.IsZero() {
 				u.gone = now
-				u.state = left
+				u.state = max(u.state, rescue.Left)
 			}
 			if due := u.gone.Add(goneFor); isOwn(u) && now.Before(due) {
 				next[address] = append(next[address], u)
@@ -109,7 +110,18 @@ func (t *targets) replace(name catalog.ServiceName, next map[netip.AddrPort][]us
 	delete(t.byService, name)
 	for address, uses := range next {
 		before := t.state(address)
-		if t.byAddress[address] = append(slices.DeleteFunc(t.byAddress[address], isOwn), uses...); len(t.byAddress[address]) == 0 {
+		for i, u := range uses {
+			old, wasKnown := lists.Find(t.byAddress[address], func(old use) bool { return isOwn(old) && old.pod == u.pod && old.port == u.port })
+			switch {
+			case u.state != rescue.Left || !u.pod.IsValid() || !wasKnown:
+			case old.state == rescue.Lost: // its node is still dead
+				uses[i].state = rescue.Lost
+			case old.state == rescue.Serving && u.gone.IsZero():
+				t.failedIn[u.region] = true
+			}
+		}
+		t.byAddress[address] = append(slices.DeleteFunc(t.byAddress[address], isOwn), uses...)
+		if len(t.byAddress[address]) == 0 {
 			delete(t.byAddress, address)
 		}
 		if len(uses) > 0 {
@@ -117,6 +129,19 @@ func (t *targets) replace(name catalog.ServiceName, next map[netip.AddrPort][]us
 		}
 		if t.state(address) != before {
 			changed = append(changed, address)
+		}
+	}
+	return changed
+}
+
+// markDead marks the pods that are not ready because their node is dead, and returns their addresses.
+func (t *targets) markDead(dead map[deadPod]bool) (changed []netip.AddrPort) {
+	for address, uses := range t.byAddress {
+		for i, u := range uses {
+			if u.state == rescue.Left && dead[deadPod{u.cluster, u.pod}] {
+				uses[i].state = rescue.Lost
+				changed = append(changed, address)
+			}
 		}
 	}
 	return changed
@@ -130,9 +155,18 @@ func usesOf(s *catalog.Service, c *catalog.Conditions) map[netip.AddrPort][]use 
 	}
 	for i := range s.Backends {
 		b := &s.Backends[i]
-		for e, health := range b.WithWithheld() {
+		states := rescue.States(s, b, c)
+		for e := range b.WithWithheld() {
+			u := use{service: s.Name, region: b.Region, cluster: b.Set.Cluster, zone: e.Zone, state: rescue.Serving}
+			if len(states) > 0 { // those in maintenance come last, and are left alone
+				u.state = states[0]
+				states = states[1:]
+			}
+			if cmp.Or(e.Origin, b.Set.Source) == "kube" {
+				u.pod = e.Address
+			}
 			for _, p := range b.Set.Ports {
-				u := use{service: s.Name, port: p.Number, region: b.Region, cluster: b.Set.Cluster, zone: e.Zone, state: stateOf(health)}
+				u.port = p.Number
 				for _, address := range addressesOf(b, e, p, c) {
 					uses[address] = append(uses[address], u)
 				}
@@ -140,14 +174,6 @@ func usesOf(s *catalog.Service, c *catalog.Conditions) map[netip.AddrPort][]use 
 		}
 	}
 	return uses
-}
-
-// stateOf returns what a daemon may do to the connections to an endpoint.
-func stateOf(health catalog.Health) nodespb.TargetState {
-	if health.Available() {
-		return serving
-	}
-	return left
 }
 
 // addressesOf returns where pods reach a port of an endpoint: at its own address, or on its lane of each local gateway.

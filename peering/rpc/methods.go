@@ -106,10 +106,11 @@ var methods = map[string]need{
 	lookupspb.Lookups_List_FullMethodName:    viewer,
 	lookupspb.Lookups_Collect_FullMethodName: replica,
 
-	arrivalspb.Arrivals_List_FullMethodName:    viewer,
-	arrivalspb.Arrivals_Collect_FullMethodName: replica,
-	nodespb.Nodes_Follow_FullMethodName:        sibling, // it is not served on the peer port
-	nodespb.Standbys_Try_FullMethodName:        replica,
+	arrivalspb.Arrivals_List_FullMethodName:     viewer,
+	arrivalspb.Arrivals_Collect_FullMethodName:  replica,
+	nodespb.Nodes_Follow_FullMethodName:         sibling, // it is not served on the peer port
+	nodespb.Keepers_Try_FullMethodName:          replica,
+	nodespb.Keepers_ListDeadPods_FullMethodName: replica,
 
 	connprobepb.Connections_Probe_FullMethodName: operator, // a viewer must not make replicas open connections
 	connprobepb.Connections_Try_FullMethodName:   replica,

@@ -17,12 +17,8 @@ import (
 const gatewayTrustEvery = 30 * time.Second
 
 // keepGatewayTrust maintains a ConfigMap with the replicas' address and the pins (hashes) of the root CAs, until ctx ends.
-// The pods of east-west, ingress and egress gateways need those to get their first certificate.
+// The pods of east-west, ingress and egress gateways, and the daemons of nodes, need those to get their first certificate.
 func (r *runner) keepGatewayTrust(ctx context.Context, agent *agent) error {
-	hasGateways := r.Network != "" || r.Config.Kubernetes.Ingress.Enabled || r.EgressGateway
-	if !hasGateways {
-		return nil
-	}
 	publish := func() error { return r.publishGatewayTrust(ctx, agent) }
 	for {
 		_ = wait.Retry(ctx, r.Log, "publish the root pins, which new gateways need", wait.AnyError, publish) // it fails only when ctx ends

@@ -604,8 +604,9 @@ type Flows struct {
 	NodeAddresses    []string `protobuf:"bytes,2,rep,name=node_addresses,json=nodeAddresses,proto3" json:"node_addresses,omitempty"`
 	GatewayAddresses []string `protobuf:"bytes,3,rep,name=gateway_addresses,json=gatewayAddresses,proto3" json:"gateway_addresses,omitempty"`
 	PodAddresses     []string `protobuf:"bytes,4,rep,name=pod_addresses,json=podAddresses,proto3" json:"pod_addresses,omitempty"`
-	// Why the daemon cannot see or rescue all connections. It is empty if it can.
+	// Why the daemon cannot see all connections, and why it could not reset some. They are empty if it can.
 	Problem       string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	RescueProblem string `protobuf:"bytes,6,opt,name=rescue_problem,json=rescueProblem,proto3" json:"rescue_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -671,6 +672,13 @@ func (x *Flows) GetPodAddresses() []string {
 func (x *Flows) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *Flows) GetRescueProblem() string {
+	if x != nil {
+		return x.RescueProblem
 	}
 	return ""
 }
@@ -996,6 +1004,146 @@ func (x *Failure) GetResult() AttemptResult {
 	return AttemptResult_ATTEMPT_RESULT_UNSPECIFIED
 }
 
+type ListDeadPodsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WholeRegion   bool                   `protobuf:"varint,1,opt,name=whole_region,json=wholeRegion,proto3" json:"whole_region,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeadPodsRequest) Reset() {
+	*x = ListDeadPodsRequest{}
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeadPodsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeadPodsRequest) ProtoMessage() {}
+
+func (x *ListDeadPodsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeadPodsRequest.ProtoReflect.Descriptor instead.
+func (*ListDeadPodsRequest) Descriptor() ([]byte, []int) {
+	return file_federator_nodes_v1_nodes_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ListDeadPodsRequest) GetWholeRegion() bool {
+	if x != nil {
+		return x.WholeRegion
+	}
+	return false
+}
+
+type DeadPods struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	All           []*DeadPod             `protobuf:"bytes,1,rep,name=all,proto3" json:"all,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeadPods) Reset() {
+	*x = DeadPods{}
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeadPods) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeadPods) ProtoMessage() {}
+
+func (x *DeadPods) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeadPods.ProtoReflect.Descriptor instead.
+func (*DeadPods) Descriptor() ([]byte, []int) {
+	return file_federator_nodes_v1_nodes_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DeadPods) GetAll() []*DeadPod {
+	if x != nil {
+		return x.All
+	}
+	return nil
+}
+
+type DeadPod struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeadPod) Reset() {
+	*x = DeadPod{}
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeadPod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeadPod) ProtoMessage() {}
+
+func (x *DeadPod) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeadPod.ProtoReflect.Descriptor instead.
+func (*DeadPod) Descriptor() ([]byte, []int) {
+	return file_federator_nodes_v1_nodes_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *DeadPod) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *DeadPod) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
 var File_federator_nodes_v1_nodes_proto protoreflect.FileDescriptor
 
 const file_federator_nodes_v1_nodes_proto_rawDesc = "" +
@@ -1031,13 +1179,14 @@ const file_federator_nodes_v1_nodes_proto_rawDesc = "" +
 	"\x06Report\x12=\n" +
 	"\tendpoints\x18\x01 \x03(\v2\x1f.federator.arrivals.v1.EndpointR\tendpoints\x12/\n" +
 	"\x05flows\x18\x02 \x01(\v2\x19.federator.nodes.v1.FlowsR\x05flows\x127\n" +
-	"\battempts\x18\x03 \x03(\v2\x1b.federator.nodes.v1.AttemptR\battempts\"\xc6\x01\n" +
+	"\battempts\x18\x03 \x03(\v2\x1b.federator.nodes.v1.AttemptR\battempts\"\xed\x01\n" +
 	"\x05Flows\x12*\n" +
 	"\x03all\x18\x01 \x03(\v2\x18.federator.nodes.v1.FlowR\x03all\x12%\n" +
 	"\x0enode_addresses\x18\x02 \x03(\tR\rnodeAddresses\x12+\n" +
 	"\x11gateway_addresses\x18\x03 \x03(\tR\x10gatewayAddresses\x12#\n" +
 	"\rpod_addresses\x18\x04 \x03(\tR\fpodAddresses\x12\x18\n" +
-	"\aproblem\x18\x05 \x01(\tR\aproblem\"\xc9\x02\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\x12%\n" +
+	"\x0erescue_problem\x18\x06 \x01(\tR\rrescueProblem\"\xc9\x02\n" +
 	"\x04Flow\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x10\n" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x1a\n" +
@@ -1066,7 +1215,14 @@ const file_federator_nodes_v1_nodes_proto_rawDesc = "" +
 	"\x03pod\x18\x02 \x01(\tR\x03pod\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x16\n" +
 	"\x06region\x18\x04 \x01(\tR\x06region\x129\n" +
-	"\x06result\x18\x05 \x01(\x0e2!.federator.nodes.v1.AttemptResultR\x06result*\x8e\x01\n" +
+	"\x06result\x18\x05 \x01(\x0e2!.federator.nodes.v1.AttemptResultR\x06result\"8\n" +
+	"\x13ListDeadPodsRequest\x12!\n" +
+	"\fwhole_region\x18\x01 \x01(\bR\vwholeRegion\"9\n" +
+	"\bDeadPods\x12-\n" +
+	"\x03all\x18\x01 \x03(\v2\x1b.federator.nodes.v1.DeadPodR\x03all\"=\n" +
+	"\aDeadPod\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress*\x8e\x01\n" +
 	"\vTargetState\x12\x1c\n" +
 	"\x18TARGET_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14TARGET_STATE_SERVING\x10\x01\x12\x15\n" +
@@ -1079,8 +1235,9 @@ const file_federator_nodes_v1_nodes_proto_rawDesc = "" +
 	"\x18ATTEMPT_RESULT_TIMED_OUT\x10\x02\x12\x1b\n" +
 	"\x17ATTEMPT_RESULT_REJECTED\x10\x032S\n" +
 	"\x05Nodes\x12J\n" +
-	"\x06Follow\x12\x1a.federator.nodes.v1.Report\x1a .federator.nodes.v1.Instructions(\x010\x012R\n" +
-	"\bStandbys\x12F\n" +
+	"\x06Follow\x12\x1a.federator.nodes.v1.Report\x1a .federator.nodes.v1.Instructions(\x010\x012\xa8\x01\n" +
+	"\aKeepers\x12U\n" +
+	"\fListDeadPods\x12'.federator.nodes.v1.ListDeadPodsRequest\x1a\x1c.federator.nodes.v1.DeadPods\x12F\n" +
 	"\x03Try\x12\x1e.federator.nodes.v1.TryRequest\x1a\x1f.federator.nodes.v1.TryResponseB5Z3github.com/federator/federator/internal/api/nodespbb\x06proto3"
 
 var (
@@ -1096,7 +1253,7 @@ func file_federator_nodes_v1_nodes_proto_rawDescGZIP() []byte {
 }
 
 var file_federator_nodes_v1_nodes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_federator_nodes_v1_nodes_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_federator_nodes_v1_nodes_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_federator_nodes_v1_nodes_proto_goTypes = []any{
 	(TargetState)(0),            // 0: federator.nodes.v1.TargetState
 	(AttemptResult)(0),          // 1: federator.nodes.v1.AttemptResult
@@ -1112,8 +1269,11 @@ var file_federator_nodes_v1_nodes_proto_goTypes = []any{
 	(*TryRequest)(nil),          // 11: federator.nodes.v1.TryRequest
 	(*TryResponse)(nil),         // 12: federator.nodes.v1.TryResponse
 	(*Failure)(nil),             // 13: federator.nodes.v1.Failure
-	(*durationpb.Duration)(nil), // 14: google.protobuf.Duration
-	(*arrivalspb.Endpoint)(nil), // 15: federator.arrivals.v1.Endpoint
+	(*ListDeadPodsRequest)(nil), // 14: federator.nodes.v1.ListDeadPodsRequest
+	(*DeadPods)(nil),            // 15: federator.nodes.v1.DeadPods
+	(*DeadPod)(nil),             // 16: federator.nodes.v1.DeadPod
+	(*durationpb.Duration)(nil), // 17: google.protobuf.Duration
+	(*arrivalspb.Endpoint)(nil), // 18: federator.arrivals.v1.Endpoint
 }
 var file_federator_nodes_v1_nodes_proto_depIdxs = []int32{
 	3,  // 0: federator.nodes.v1.Instructions.targets:type_name -> federator.nodes.v1.Target
@@ -1121,26 +1281,29 @@ var file_federator_nodes_v1_nodes_proto_depIdxs = []int32{
 	7,  // 2: federator.nodes.v1.Instructions.attempts:type_name -> federator.nodes.v1.Attempt
 	0,  // 3: federator.nodes.v1.Target.state:type_name -> federator.nodes.v1.TargetState
 	5,  // 4: federator.nodes.v1.Servers.all:type_name -> federator.nodes.v1.Server
-	14, // 5: federator.nodes.v1.Servers.ttl:type_name -> google.protobuf.Duration
+	17, // 5: federator.nodes.v1.Servers.ttl:type_name -> google.protobuf.Duration
 	6,  // 6: federator.nodes.v1.Server.ports:type_name -> federator.nodes.v1.Port
 	1,  // 7: federator.nodes.v1.Attempt.result:type_name -> federator.nodes.v1.AttemptResult
-	15, // 8: federator.nodes.v1.Report.endpoints:type_name -> federator.arrivals.v1.Endpoint
+	18, // 8: federator.nodes.v1.Report.endpoints:type_name -> federator.arrivals.v1.Endpoint
 	9,  // 9: federator.nodes.v1.Report.flows:type_name -> federator.nodes.v1.Flows
 	7,  // 10: federator.nodes.v1.Report.attempts:type_name -> federator.nodes.v1.Attempt
 	10, // 11: federator.nodes.v1.Flows.all:type_name -> federator.nodes.v1.Flow
-	14, // 12: federator.nodes.v1.Flow.since_new:type_name -> google.protobuf.Duration
-	14, // 13: federator.nodes.v1.Flow.since_accepted:type_name -> google.protobuf.Duration
+	17, // 12: federator.nodes.v1.Flow.since_new:type_name -> google.protobuf.Duration
+	17, // 13: federator.nodes.v1.Flow.since_accepted:type_name -> google.protobuf.Duration
 	13, // 14: federator.nodes.v1.TryResponse.failures:type_name -> federator.nodes.v1.Failure
 	1,  // 15: federator.nodes.v1.Failure.result:type_name -> federator.nodes.v1.AttemptResult
-	8,  // 16: federator.nodes.v1.Nodes.Follow:input_type -> federator.nodes.v1.Report
-	11, // 17: federator.nodes.v1.Standbys.Try:input_type -> federator.nodes.v1.TryRequest
-	2,  // 18: federator.nodes.v1.Nodes.Follow:output_type -> federator.nodes.v1.Instructions
-	12, // 19: federator.nodes.v1.Standbys.Try:output_type -> federator.nodes.v1.TryResponse
-	18, // [18:20] is the sub-list for method output_type
-	16, // [16:18] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	16, // 16: federator.nodes.v1.DeadPods.all:type_name -> federator.nodes.v1.DeadPod
+	8,  // 17: federator.nodes.v1.Nodes.Follow:input_type -> federator.nodes.v1.Report
+	14, // 18: federator.nodes.v1.Keepers.ListDeadPods:input_type -> federator.nodes.v1.ListDeadPodsRequest
+	11, // 19: federator.nodes.v1.Keepers.Try:input_type -> federator.nodes.v1.TryRequest
+	2,  // 20: federator.nodes.v1.Nodes.Follow:output_type -> federator.nodes.v1.Instructions
+	15, // 21: federator.nodes.v1.Keepers.ListDeadPods:output_type -> federator.nodes.v1.DeadPods
+	12, // 22: federator.nodes.v1.Keepers.Try:output_type -> federator.nodes.v1.TryResponse
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_federator_nodes_v1_nodes_proto_init() }
@@ -1154,7 +1317,7 @@ func file_federator_nodes_v1_nodes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_nodes_v1_nodes_proto_rawDesc), len(file_federator_nodes_v1_nodes_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

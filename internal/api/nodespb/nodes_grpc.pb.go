@@ -119,105 +119,147 @@ var Nodes_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Standbys_Try_FullMethodName = "/federator.nodes.v1.Standbys/Try"
+	Keepers_ListDeadPods_FullMethodName = "/federator.nodes.v1.Keepers/ListDeadPods"
+	Keepers_Try_FullMethodName          = "/federator.nodes.v1.Keepers/Try"
 )
 
-// StandbysClient is the client API for Standbys service.
+// KeepersClient is the client API for Keepers service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Standbys lets pods try the servers to which a drill or an evacuation would send them.
-type StandbysClient interface {
+// Keepers is for the replicas that keep the daemons.
+type KeepersClient interface {
+	// ListDeadPods returns the exported pods whose node is dead.
+	ListDeadPods(ctx context.Context, in *ListDeadPodsRequest, opts ...grpc.CallOption) (*DeadPods, error)
+	// Try lets pods connect to the servers to which a drill or an evacuation would send them.
 	Try(ctx context.Context, in *TryRequest, opts ...grpc.CallOption) (*TryResponse, error)
 }
 
-type standbysClient struct {
+type keepersClient struct {
 	cc grpc.ClientConnInterface
 }
 
-func NewStandbysClient(cc grpc.ClientConnInterface) StandbysClient {
-	return &standbysClient{cc}
+func NewKeepersClient(cc grpc.ClientConnInterface) KeepersClient {
+	return &keepersClient{cc}
 }
 
-func (c *standbysClient) Try(ctx context.Context, in *TryRequest, opts ...grpc.CallOption) (*TryResponse, error) {
+func (c *keepersClient) ListDeadPods(ctx context.Context, in *ListDeadPodsRequest, opts ...grpc.CallOption) (*DeadPods, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(TryResponse)
-	err := c.cc.Invoke(ctx, Standbys_Try_FullMethodName, in, out, cOpts...)
+	out := new(DeadPods)
+	err := c.cc.Invoke(ctx, Keepers_ListDeadPods_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-// StandbysServer is the server API for Standbys service.
-// All implementations must embed UnimplementedStandbysServer
-// for forward compatibility.
-//
-// Standbys lets pods try the servers to which a drill or an evacuation would send them.
-type StandbysServer interface {
-	Try(context.Context, *TryRequest) (*TryResponse, error)
-	mustEmbedUnimplementedStandbysServer()
+func (c *keepersClient) Try(ctx context.Context, in *TryRequest, opts ...grpc.CallOption) (*TryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TryResponse)
+	err := c.cc.Invoke(ctx, Keepers_Try_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
 }
 
-// UnimplementedStandbysServer must be embedded to have
+// KeepersServer is the server API for Keepers service.
+// All implementations must embed UnimplementedKeepersServer
+// for forward compatibility.
+//
+// Keepers is for the replicas that keep the daemons.
+type KeepersServer interface {
+	// ListDeadPods returns the exported pods whose node is dead.
+	ListDeadPods(context.Context, *ListDeadPodsRequest) (*DeadPods, error)
+	// Try lets pods connect to the servers to which a drill or an evacuation would send them.
+	Try(context.Context, *TryRequest) (*TryResponse, error)
+	mustEmbedUnimplementedKeepersServer()
+}
+
+// UnimplementedKeepersServer must be embedded to have
 // forward compatible implementations.
 //
 // NOTE: this should be embedded by value instead of pointer to avoid a nil
 // pointer dereference when methods are called.
-type UnimplementedStandbysServer struct{}
+type UnimplementedKeepersServer struct{}
 
-func (UnimplementedStandbysServer) Try(context.Context, *TryRequest) (*TryResponse, error) {
+func (UnimplementedKeepersServer) ListDeadPods(context.Context, *ListDeadPodsRequest) (*DeadPods, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListDeadPods not implemented")
+}
+func (UnimplementedKeepersServer) Try(context.Context, *TryRequest) (*TryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Try not implemented")
 }
-func (UnimplementedStandbysServer) mustEmbedUnimplementedStandbysServer() {}
-func (UnimplementedStandbysServer) testEmbeddedByValue()                  {}
+func (UnimplementedKeepersServer) mustEmbedUnimplementedKeepersServer() {}
+func (UnimplementedKeepersServer) testEmbeddedByValue()                 {}
 
-// UnsafeStandbysServer may be embedded to opt out of forward compatibility for this service.
-// Use of this interface is not recommended, as added methods to StandbysServer will
+// UnsafeKeepersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to KeepersServer will
 // result in compilation errors.
-type UnsafeStandbysServer interface {
-	mustEmbedUnimplementedStandbysServer()
+type UnsafeKeepersServer interface {
+	mustEmbedUnimplementedKeepersServer()
 }
 
-func RegisterStandbysServer(s grpc.ServiceRegistrar, srv StandbysServer) {
-	// If the following call panics, it indicates UnimplementedStandbysServer was
+func RegisterKeepersServer(s grpc.ServiceRegistrar, srv KeepersServer) {
+	// If the following call panics, it indicates UnimplementedKeepersServer was
 	// embedded by pointer and is nil.  This will cause panics if an
 	// unimplemented method is ever invoked, so we test this at initialization
 	// time to prevent it from happening at runtime later due to I/O.
 	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
 		t.testEmbeddedByValue()
 	}
-	s.RegisterService(&Standbys_ServiceDesc, srv)
+	s.RegisterService(&Keepers_ServiceDesc, srv)
 }
 
-func _Standbys_Try_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _Keepers_ListDeadPods_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListDeadPodsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeepersServer).ListDeadPods(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Keepers_ListDeadPods_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeepersServer).ListDeadPods(ctx, req.(*ListDeadPodsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Keepers_Try_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(TryRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(StandbysServer).Try(ctx, in)
+		return srv.(KeepersServer).Try(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: Standbys_Try_FullMethodName,
+		FullMethod: Keepers_Try_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(StandbysServer).Try(ctx, req.(*TryRequest))
+		return srv.(KeepersServer).Try(ctx, req.(*TryRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-// Standbys_ServiceDesc is the grpc.ServiceDesc for Standbys service.
+// Keepers_ServiceDesc is the grpc.ServiceDesc for Keepers service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
-var Standbys_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "federator.nodes.v1.Standbys",
-	HandlerType: (*StandbysServer)(nil),
+var Keepers_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "federator.nodes.v1.Keepers",
+	HandlerType: (*KeepersServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{
+			MethodName: "ListDeadPods",
+			Handler:    _Keepers_ListDeadPods_Handler,
+		},
+		{
 			MethodName: "Try",
-			Handler:    _Standbys_Try_Handler,
+			Handler:    _Keepers_Try_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
