@@ -146,6 +146,10 @@ func TestChartRendersTheManifestsAndTheCRDs(t *testing.T) {
 		`{region: west, network: a, openshift: true, sidecars: {enabled: true, capture: cni, webhookPort: 10250}, ingress: {enabled: true}, egressGateway: {enabled: true}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", OpenShift: true, Egress: gateway.Installation{Enabled: true},
 			Sidecars: inject.Installation{Enabled: true, Capture: "cni", WebhookPort: 10250}, Ingress: ingress.Installation{Enabled: true}},
+		`{region: west, nodeDaemon: true, openshift: true}`: {Region: "west", Cluster: "west", Namespace: "123", NodeDaemon: true, OpenShift: true},
+		`{region: west, network: a, nodeDaemon: true, sidecars: {enabled: true, capture: cni}}`: {
+			Region: "west", Cluster: "west", Namespace: "fed", Network: "a", NodeDaemon: true,
+			Sidecars: inject.Installation{Enabled: true, Capture: "cni"}},
 		`{region: west, sidecars: {enabled: true, webhookHostNetwork: true}}`: {
 			Region: "west", Cluster: "west", Namespace: "fed", Sidecars: inject.Installation{Enabled: true, HostNetwork: true}},
 		`{region: west, sidecars: {capture: cni, webhookHostNetwork: true}}`: {Region: "west", Cluster: "west", Namespace: "fed"},

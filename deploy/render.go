@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"sigs.k8s.io/yaml"
 
+	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/internal/lists"
-	"github.com/federator/federator/mesh/inject"
 )
 
 //go:embed clusters/base/*.yaml clusters/components/*/*.yaml
@@ -64,8 +64,9 @@ func Render(v Values) ([]byte, error) {
 
 // folder is the subset of kustomization.yaml that these manifests use.
 type folder struct {
-	Resources []string `json:"resources"`
-	Patches   []struct {
+	Resources  []string `json:"resources"`
+	Components []string `json:"components"`
+	Patches    []struct {
 		Path string `json:"path"`
 	} `json:"patches"`
 }
@@ -81,7 +82,7 @@ func assemble(components []string) ([]object, error) {
 	return objects, err
 }
 
-// build adds the resources of a folder and applies its patches.
+// build adds the resources and components of a folder, and applies its patches.
 func build(objects []object, dir string) ([]object, error) {
 	var f folder
 	text, err := fs.ReadFile(files, dir+"/kustomization.yaml")
@@ -97,6 +98,11 @@ func build(objects []object, dir string) ([]object, error) {
 			return nil, err
 		}
 		objects = append(objects, more...)
+	}
+	for _, c := range f.Components {
+		if objects, err = build(objects, path.Join(dir, c)); err != nil {
+			return nil, err
+		}
 	}
 	for _, p := range f.Patches {
 		patches, err := read(path.Join(dir, p.Path))
@@ -132,7 +138,10 @@ func read(file string) ([]object, error) {
 // apply merges a patch into the object that it names.
 func apply(objects []object, patch object) error {
 	of := find(objects, kindOf(patch), nameOf(patch))
-	types := map[string]any{"StatefulSet": appsv1.StatefulSet{}, "Deployment": appsv1.Deployment{}, "ConfigMap": corev1.ConfigMap{}, "Namespace": corev1.Namespace{}, "Service": corev1.Service{}}
+	types := map[string]any{
+		"StatefulSet": appsv1.StatefulSet{}, "Deployment": appsv1.Deployment{}, "DaemonSet": appsv1.DaemonSet{},
+		"ConfigMap": corev1.ConfigMap{}, "Namespace": corev1.Namespace{}, "Service": corev1.Service{},
+	}
 	schema, known := types[kindOf(patch)]
 	if of == nil || !known {
 		return fmt.Errorf("cannot patch %s %s: the object does not exist, or its kind does not support patches", kindOf(patch), nameOf(patch))
@@ -184,6 +193,7 @@ func (v Values) fill(objects []object) ([]object, error) {
 	}
 	v.fillNetwork(objects)
 	v.fillSidecars(objects)
+	v.fillNode(objects)
 	v.fillIngress(objects)
 	v.fillEgress(objects)
 	v.fillOpenShift(objects)
@@ -234,7 +244,7 @@ func (v Values) services(objects []object) ([]object, error) {
 
 // setNamespace moves an object, and the subjects of a binding, into the configured namespace.
 func (v Values) setNamespace(o object) {
-	if nameOf(o) == inject.DaemonSetName || kindOf(o) == "MutatingWebhookConfiguration" {
+	if nameOf(o) == kubenames.NodeDaemon || kindOf(o) == "MutatingWebhookConfiguration" {
 		return
 	}
 	switch kindOf(o) {

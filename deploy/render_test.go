@@ -107,6 +107,9 @@ func TestManifestsAreWhatKustomizeBuildsWithComponents(t *testing.T) {
 		"network":          {Values{Network: "default"}, []string{"shared-loadbalancer", "network", "gateway", "gateway-loadbalancer"}, annotated},
 		"network-on-hosts": {Values{Network: "default", Expose: "hostport"}, []string{"hostport", "network", "gateway", "gateway-hostport"}, annotated},
 		"sidecars":         {Values{Sidecars: inject.Installation{Enabled: true, Capture: "cni"}}, []string{"sidecars", "sidecars-cni"}, ""},
+		"node-daemon":      {Values{NodeDaemon: true}, []string{"node", "node-daemon"}, ""},
+		"node-daemon-and-cni": {Values{NodeDaemon: true, Sidecars: inject.Installation{Enabled: true, Capture: "cni"}},
+			[]string{"sidecars", "sidecars-cni", "node-daemon"}, ""},
 		"image-elsewhere": {Values{Image: "registry.example/federator:v1", StorageClass: "fast"}, nil,
 			"images: [{name: federator.dev/federator, newName: registry.example/federator, newTag: v1}]\npatches:\n- {target: {kind: StatefulSet}, patch: '[{\"op\": \"add\", \"path\": \"/spec/volumeClaimTemplates/0/spec/storageClassName\", \"value\": \"fast\"}]'}\n"},
 	} {
@@ -157,6 +160,7 @@ func TestEveryFieldIsOneThatKubernetesHas(t *testing.T) {
 	for _, expose := range []string{"pod", "hostport", "loadbalancer"} {
 		v := Values{Region: "us-west", Cluster: "west-1", Expose: expose, TrustDomain: "acme.example", CreateBefore: "2999-01-01", RecoveryRecipient: "age1x"}
 		v.Sidecars = inject.Installation{Enabled: true, Capture: "cni"}
+		v.NodeDaemon = true
 		for key, o := range rendered(t, v) {
 			of, known := types[kindOf(o)]
 			if !known {

@@ -38,17 +38,6 @@ func (v Values) fillSidecars(objects []object) {
 		exempt := at(webhook.(object), "namespaceSelector")["matchExpressions"].([]any)[0].(object)
 		exempt["values"] = []any{"kube-system", v.Namespace}
 	}
-	if !v.Sidecars.UsesCNI() {
-		return
-	}
-	daemon := at(find(objects, "DaemonSet", inject.DaemonSetName), "spec", "template", "spec")
-	named(daemon["containers"], name)["image"] = v.Image
-	dirs := map[string]string{inject.ConfigVolume: v.Sidecars.CNIConfigDir, inject.BinaryVolume: v.Sidecars.CNIBinaryDir}
-	for volume, dir := range dirs {
-		if dir != "" {
-			at(named(daemon["volumes"], volume), "hostPath")["path"] = dir
-		}
-	}
 }
 
 // named returns the element of a list that has a name, or nil.

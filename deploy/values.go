@@ -51,6 +51,8 @@ type Values struct {
 	GatewayImage string
 	// Sidecars adds the webhook that injects sidecars, with its permissions.
 	Sidecars inject.Installation
+	// NodeDaemon adds the daemon that sees, moves and rescues the connections of pods on each node.
+	NodeDaemon bool
 	// Ingress adds the controller that runs Gateways, with its permissions.
 	Ingress ingress.Installation
 	// Egress adds the Envoys of egress gateways.
@@ -135,5 +137,6 @@ func (v Values) components() []string {
 		out = append(out, "servicemonitor")
 	}
 	out = append(out, v.sidecarComponents()...)
+	out = append(out, v.nodeComponents()...)
 	return append(out, v.networkComponents()...)
 }

@@ -59,6 +59,8 @@ type Facts struct {
 	// Network is the network in that ConfigMap. It is "" for an installation without one, which is
 	// in the default network and has no gateways.
 	Network string
+	// NodeDaemon is true if that ConfigMap says that the installation has the node daemon.
+	NodeDaemon bool
 	// GatewayReplicas and GatewayImage describe the Deployment of the gateways. NoGateway is true
 	// if the cluster was installed with a network, but without that Deployment.
 	GatewayReplicas int

@@ -71,7 +71,7 @@ func TestCheckFindsWhatDefeatsInjection(t *testing.T) {
 		return "{apiVersion: v1, kind: ConfigMap, metadata: {name: cilium-config, namespace: kube-system}, data: {" + data + "}}"
 	}
 	cniWithReadyPods := func(ready int) string {
-		return fmt.Sprintf("{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: federator-cni, namespace: kube-system}, "+
+		return fmt.Sprintf("{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: federator-node, namespace: kube-system}, "+
 			"status: {desiredNumberScheduled: 2, numberReady: %d}}", ready)
 	}
 	failing := func(message string) string {

@@ -71,7 +71,7 @@ func (j *Join) Plan(ctx context.Context) (problems []*pb.Problem, steps []string
 			purposes = append(purposes, ToInstallSidecars)
 		}
 		if bytes.Contains(j.Manifests, []byte("kind: DaemonSet")) {
-			purposes = append(purposes, ToInstallCNI)
+			purposes = append(purposes, ToInstallDaemonSet)
 		}
 	}
 	to := Look(ctx, j.To, ToAsk) // collects the facts of the member cluster, which is only queried

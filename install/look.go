@@ -53,6 +53,9 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 	if f.sidecarSettings.Enabled && slices.Contains(purposes, ToUninstall) {
 		purposes = append(slices.Clone(purposes), ToRemoveSidecars)
 	}
+	if f.NodeDaemon && slices.Contains(purposes, ToUninstall) {
+		purposes = append(slices.Clone(purposes), ToRemoveDaemonSet)
+	}
 	if f.ingress.Enabled && slices.Contains(purposes, ToUninstall) {
 		purposes = append(slices.Clone(purposes), ToRemoveIngress)
 	}
@@ -215,6 +218,7 @@ func (f *Facts) lookAtInstallation(ctx context.Context, c *laptop.Cluster) {
 	if config, err := c.Core.CoreV1().ConfigMaps(c.Namespace).Get(ctx, "federator", metav1.GetOptions{}); f.exists(err) {
 		f.Region, f.Cluster, f.Expose = config.Data["region"], config.Data["cluster"], config.Data["expose"]
 		f.Network = config.Data["network"]
+		f.NodeDaemon = config.Data["nodeDaemon"] == "true"
 	}
 	if f.Network != "" {
 		f.lookAtGateway(ctx, c)

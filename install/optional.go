@@ -1,19 +1,28 @@
 package install
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/install/components"
+	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/kube/laptop"
 )
 
-// optionalObjects returns the objects for sidecars, ingress and egress that exist, in the order in which to delete them.
+// optionalObjects returns the objects for sidecars, nodes, ingress and egress that exist, in the order in which to delete them.
 func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]components.Object, error) {
 	forSidecars, err := components.SidecarObjects(ctx, c.Core, c.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	forNodes, err := components.NodeObjects(ctx, c.Core, c.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -22,7 +31,7 @@ func optionalObjects(ctx context.Context, c *laptop.Cluster) ([]components.Objec
 		return nil, err
 	}
 	forEgress, err := components.EgressObjects(ctx, c.Core, c.Namespace)
-	return slices.Concat(forSidecars, forIngress, forEgress), err
+	return slices.Concat(forSidecars, forNodes, forIngress, forEgress), err
 }
 
 // unwantedOptional returns the optional objects that [Install] once applied, and that are not among the wanted ones.
@@ -51,6 +60,23 @@ func deleteWebhook(ctx context.Context, objects []components.Object, progress fu
 		}
 	}
 	return nil
+}
+
+// awaitNewCNIDaemons waits until the DaemonSet that replaces that of release 0.8.0 has as many ready pods, because injected pods cannot
+// start on a node without either. An old daemon removes the plugin as it exits, and the new one adds it again.
+func awaitNewCNIDaemons(ctx context.Context, c *laptop.Cluster, progress func(string)) error {
+	sets := c.Core.AppsV1().DaemonSets(kubenames.NodeDaemonNamespace)
+	return poll(ctx, func(ctx context.Context) (string, error) {
+		old, oldErr := sets.Get(ctx, installed.OldCNIDaemon, metav1.GetOptions{})
+		next, nextErr := sets.Get(ctx, kubenames.NodeDaemon, metav1.GetOptions{})
+		if err := cmp.Or(oldErr, nextErr); apierrors.IsNotFound(err) {
+			return "", nil
+		} else if err != nil || next.Status.NumberReady >= old.Status.NumberReady {
+			return "", err
+		}
+		return fmt.Sprintf("the DaemonSet %s to replace %s: %d of %d pods are ready",
+			next.Name, old.Name, next.Status.NumberReady, old.Status.NumberReady), nil
+	}, progress)
 }
 
 func uninstallOptional(ctx context.Context, c *laptop.Cluster, progress func(string)) error {

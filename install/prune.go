@@ -56,7 +56,7 @@ func gatewayKinds() (kinds []optionalKind) {
 type Leftover struct {
 	resource schema.GroupVersionResource
 	object   *unstructured.Unstructured
-	// optional is set instead of the fields above for an object of sidecars, ingress or egress, in any namespace.
+	// optional is set instead of the fields above for an object of sidecars, nodes, ingress or egress, in any namespace.
 	optional *components.Object
 }
 
@@ -133,6 +133,11 @@ func Prune(ctx context.Context, c *laptop.Cluster, manifests []byte, progress fu
 		}
 	}
 	for _, l := range leftovers {
+		if l.String() == "DaemonSet "+installed.OldCNIDaemon {
+			if err := awaitNewCNIDaemons(ctx, c, progress); err != nil {
+				return err
+			}
+		}
 		if err := l.delete(ctx, c); err != nil {
 			return fmt.Errorf("context %s is installed, but an unused object stays: %w", c.Context, err)
 		}

@@ -34,12 +34,14 @@ const (
 	ToInstallGateway
 	// ToInstallSidecars applies the webhook configuration, in addition to ToInstall.
 	ToInstallSidecars
-	// ToInstallCNI applies the DaemonSet in kube-system, in addition to ToInstallSidecars.
-	ToInstallCNI
+	// ToInstallDaemonSet applies the DaemonSet in kube-system, in addition to ToInstall.
+	ToInstallDaemonSet
 	// ToRemoveSidecars deletes the webhook configuration, and the permissions that sidecars need.
 	ToRemoveSidecars
 	// ToRemoveIngress deletes the ingress controller, and the permissions that ingress needs.
 	ToRemoveIngress
+	// ToRemoveDaemonSet deletes the DaemonSet in kube-system, with its account and its roles.
+	ToRemoveDaemonSet
 )
 
 // Needs returns the permissions that the purposes require, for an installation in namespace.
@@ -108,12 +110,16 @@ func needs(p Purpose, namespace string) []Right {
 		return slices.Concat(namespaced("apps", "deployments", "get", "create", "patch"), namespaced("", "services", "get"))
 	case ToInstallSidecars:
 		return clusterWide("admissionregistration.k8s.io", "mutatingwebhookconfigurations", "get", "create", "patch")
-	case ToInstallCNI:
+	case ToInstallDaemonSet:
 		return slices.Concat(rights(metav1.NamespaceSystem, "apps", "daemonsets", []string{"get", "create", "patch"}),
 			rights(metav1.NamespaceSystem, "", "serviceaccounts", []string{"create", "patch"}))
 	case ToRemoveSidecars:
 		return slices.Concat(clusterWide("admissionregistration.k8s.io", "mutatingwebhookconfigurations", "get", "delete"),
 			clusterWide(rbac, "clusterroles", "delete"), clusterWide(rbac, "clusterrolebindings", "delete"))
+	case ToRemoveDaemonSet:
+		return slices.Concat(rights(metav1.NamespaceSystem, "apps", "daemonsets", []string{"get", "delete"}),
+			rights(metav1.NamespaceSystem, "", "serviceaccounts", []string{"get", "delete"}),
+			clusterWide(rbac, "clusterroles", "get", "delete"), clusterWide(rbac, "clusterrolebindings", "get", "delete"))
 	case ToRemoveIngress:
 		return slices.Concat(namespaced("apps", "deployments", "get", "delete"),
 			clusterWide(rbac, "clusterroles", "get", "delete"), clusterWide(rbac, "clusterrolebindings", "get", "delete"))

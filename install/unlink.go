@@ -236,6 +236,9 @@ func installedObjects(ctx context.Context, c *laptop.Cluster, f *Facts) []string
 	if objects, err := components.SidecarObjects(ctx, c.Core, c.Namespace); err == nil && len(objects) > 0 {
 		out = append(out, "the webhook and the other objects for sidecars")
 	}
+	if objects, err := components.NodeObjects(ctx, c.Core, c.Namespace); err == nil && len(objects) > 0 {
+		out = append(out, "the DaemonSet in kube-system and its roles")
+	}
 	if objects, err := components.IngressObjects(ctx, c.Core, c.Namespace); err == nil && len(objects) > 0 {
 		out = append(out, "the ingress controller and its roles")
 	}

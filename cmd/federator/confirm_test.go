@@ -36,7 +36,7 @@ var readingCommands = []string{
 // runningCommands run a server or a program, or are run by one. Nobody is there to answer a question.
 var runningCommands = []string{
 	"agent", "dev", "pod", "register", "run", "svid fetch", "svid jwt", "svid serve", "ui", "xds relay",
-	"cni-daemon", "dev-endpoints", "dial-stdio", "gateway pod", "ingress-controller", "ingress-pod", "probe-pod", "sidecar run",
+	"dev-endpoints", "dial-stdio", "gateway pod", "ingress-controller", "ingress-pod", "node-pod", "probe-pod", "sidecar run",
 	"sidecar wait", "test-connection", "test-webhook",
 }
 

@@ -28,6 +28,10 @@ expose: ""
 # Annotations for the Services of "expose: loadbalancer" and "expose: shared-loadbalancer".
 loadBalancerAnnotations: {}
 
+# Runs a privileged DaemonSet in kube-system that sees, moves and rescues the connections of pods
+# (docs/reference/security.md).
+nodeDaemon: false
+
 # Transparent sidecars (docs/mesh/sidecars.md). Only the pods of namespaces with the label
 # federator.dev/inject=enabled get one.
 sidecars:

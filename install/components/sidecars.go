@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/federator/federator/kube/installed"
 	"github.com/federator/federator/mesh/inject"
 )
 
@@ -26,7 +27,7 @@ func Sidecars(ctx context.Context, client kubernetes.Interface, namespace string
 	if !s.UsesCNI() {
 		return s, nil
 	}
-	daemons, err := client.AppsV1().DaemonSets(inject.DaemonSetNamespace).Get(ctx, inject.DaemonSetName, metav1.GetOptions{})
+	daemons, err := installed.CNIDaemons(ctx, client)
 	if apierrors.IsNotFound(err) {
 		return s, nil
 	}
@@ -41,10 +42,6 @@ func SidecarObjects(ctx context.Context, client kubernetes.Interface, namespace 
 	rbac := client.RbacV1()
 	return existing(ctx,
 		getterOf("MutatingWebhookConfiguration", inject.ConfigurationName, client.AdmissionregistrationV1().MutatingWebhookConfigurations()),
-		getterOf("DaemonSet", inject.DaemonSetName, client.AppsV1().DaemonSets(inject.DaemonSetNamespace)),
-		getterOf("ClusterRoleBinding", inject.DaemonSetName, rbac.ClusterRoleBindings()),
-		getterOf("ClusterRole", inject.DaemonSetName, rbac.ClusterRoles()),
-		getterOf("ServiceAccount", inject.DaemonSetName, client.CoreV1().ServiceAccounts(inject.DaemonSetNamespace)),
 		getterOf("Service", inject.ServiceName, client.CoreV1().Services(namespace)),
 		getterOf("NetworkPolicy", inject.ServiceName, client.NetworkingV1().NetworkPolicies(namespace)),
 		getterOf("NetworkPolicy", inject.HostNetworkPolicyName, client.NetworkingV1().NetworkPolicies(namespace)),

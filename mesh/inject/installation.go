@@ -19,10 +19,6 @@ const (
 )
 
 const (
-	// DaemonSetName is that of the DaemonSet for [CaptureCNI], and of its account and role.
-	DaemonSetName = "federator-cni"
-	// DaemonSetNamespace admits pods with access to their node, which federator's own namespace does not.
-	DaemonSetNamespace = "kube-system"
 	// ConfigVolume and BinaryVolume are the DaemonSet's volumes for the node's CNI directories.
 	ConfigVolume, BinaryVolume = "cni-config", "cni-binaries"
 	// HostNetworkPolicyName is that of the NetworkPolicy for [Installation.HostNetwork].
@@ -47,7 +43,7 @@ type Installation struct {
 // Port returns the port of the webhook.
 func (s Installation) Port() int { return cmp.Or(s.WebhookPort, WebhookPort) }
 
-// UsesCNI reports whether the installation includes the DaemonSet.
+// UsesCNI reports whether the DaemonSet captures the injected pods.
 func (s Installation) UsesCNI() bool { return s.Enabled && s.Capture == CaptureCNI }
 
 // Validate reports every invalid setting.

@@ -12,6 +12,7 @@ import (
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/brief"
@@ -145,7 +146,7 @@ func (in *injectionFacts) examineCapture(e *feature.Examination, facts *installe
 			"its Pod Security Standard forbids the capability NET_ADMIN, which the capture mode init needs",
 			facts.ViaChart("sidecars.capture=cni", "run "+facts.Federator("install", "--sidecar-capture cni")))
 	}
-	const expected = "a pod of the DaemonSet " + inject.DaemonSetName + " on every node"
+	const expected = "a pod of the DaemonSet " + kubenames.NodeDaemon + " on every node"
 	if in.noDaemons {
 		e.Note(feature.Error, codeCNI, expected, "no such DaemonSet, so injected pods cannot start", facts.Reinstall())
 	}
@@ -154,7 +155,7 @@ func (in *injectionFacts) examineCapture(e *feature.Examination, facts *installe
 		e.Note(feature.Warning, codeCNI, expected,
 			fmt.Sprintf("%d of %d are ready, and injected pods cannot start on the other nodes", status.NumberReady,
 				status.DesiredNumberScheduled),
-			"see "+facts.Kubectl("-n "+inject.DaemonSetNamespace+" describe pods -l app.kubernetes.io/name="+inject.DaemonSetName))
+			"see "+facts.Kubectl("-n "+in.daemons.Namespace+" describe pods -l app.kubernetes.io/name="+in.daemons.Name))
 	}
 }
 

@@ -107,7 +107,7 @@ func LookAtInjection(ctx context.Context, c *laptop.Cluster, settings inject.Ins
 		in.replicasIP = service.Spec.ClusterIP
 	}
 	if settings.UsesCNI() {
-		daemons, err := c.Core.AppsV1().DaemonSets(inject.DaemonSetNamespace).Get(ctx, inject.DaemonSetName, metav1.GetOptions{})
+		daemons, err := installed.CNIDaemons(ctx, c.Core)
 		if in.found(err, &in.noDaemons) {
 			in.daemons = daemons
 		}

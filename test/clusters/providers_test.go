@@ -197,7 +197,7 @@ func (withHelm) upgrade(h hosted, c *cluster) {
 func (h hosted) runsOnly(image string) {
 	for _, c := range h.clusters {
 		eventually(h.T, 5*time.Minute, "the pods of "+c.name+" to be upgraded", func(ctx context.Context) error {
-			selector := "app.kubernetes.io/name in (federator, federator-gateway, federator-cni)"
+			selector := "app.kubernetes.io/name in (federator, federator-gateway, federator-node)"
 			pods, err := c.Core.CoreV1().Pods("").List(ctx, metav1.ListOptions{LabelSelector: selector})
 			if err != nil {
 				return err

@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/install/components"
 	"github.com/federator/federator/mesh/cni"
@@ -80,7 +81,7 @@ func (s setup) thePluginCapturesAPod() {
 
 // aPodWaitsForTheDaemon makes the node one on which the daemon has yet to start.
 func (s setup) aPodWaitsForTheDaemon() {
-	s.kubectl("-n", "kube-system", "patch", "daemonset", inject.DaemonSetName, "-p", `{"spec":{"template":{"spec":{"nodeSelector":{"no":"node"}}}}}`)
+	s.kubectl("-n", "kube-system", "patch", "daemonset", kubenames.NodeDaemon, "-p", `{"spec":{"template":{"spec":{"nodeSelector":{"no":"node"}}}}}`)
 	s.chainHasPlugin(false)
 	s.create("late")
 	eventually(s.T, 2*time.Minute, "the sidecar's agent to wait", func(ctx context.Context) error {
@@ -93,7 +94,7 @@ func (s setup) aPodWaitsForTheDaemon() {
 		s.Error("want only the programs of the pods early and web to run")
 	}
 
-	s.kubectl("-n", "kube-system", "patch", "daemonset", inject.DaemonSetName, "-p", `{"spec":{"template":{"spec":{"nodeSelector":{"no":null}}}}}`)
+	s.kubectl("-n", "kube-system", "patch", "daemonset", kubenames.NodeDaemon, "-p", `{"spec":{"template":{"spec":{"nodeSelector":{"no":null}}}}}`)
 	late := s.ready("late")
 	s.isCaptured(late)
 	if state := stateOf(late); strings.Count(state, " 0 restarts") != 3 || !strings.Contains(s.daemonLog(), "shop/late") {
@@ -198,7 +199,7 @@ func (s setup) chainHasPlugin(want bool) {
 }
 
 func (s setup) daemonLog() string {
-	return s.kubectl("-n", "kube-system", "logs", "daemonset/"+inject.DaemonSetName)
+	return s.kubectl("-n", "kube-system", "logs", "daemonset/"+kubenames.NodeDaemon)
 }
 
 // expect runs a command of federator whose output must contain a text. Only check may fail.

@@ -140,10 +140,10 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list, create, delete]
-  # Records that the trust domain was created.
+  # Records that the trust domain was created, and publishes the root pins to federator's other pods.
   - apiGroups: [""]
     resources: [configmaps]
-    resourceNames: [federator-init]
+    resourceNames: [federator-init, federator-gateway-trust]
     verbs: [update]
   # Reads the desired number of replicas.
   - apiGroups: [apps]

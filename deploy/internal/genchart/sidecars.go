@@ -16,17 +16,14 @@ const (
 	captureMode    = `dig "capture" "init" ` + sidecars
 	webhookPort    = `int (dig "webhookPort" 7448 ` + sidecars + ")"
 	hasHostNetwork = "and (" + hasSidecars + `) (dig "webhookHostNetwork" false ` + sidecars + ")"
-	hasDaemonSet   = "and (" + hasSidecars + ") (eq (" + captureMode + `) "cni")`
+	hasCNI         = "and (" + hasSidecars + ") (eq (" + captureMode + `) "cni")`
 )
 
-// sidecarTemplates returns the templates of the objects for the capture mode cni and for the host's network, by "KIND NAME".
+// sidecarTemplates returns the templates of the objects for the host's network, by "KIND NAME".
 func sidecarTemplates() (map[string]string, error) {
-	objects, err := renderLines(deploy.Values{Sidecars: inject.Installation{Enabled: true, Capture: inject.CaptureCNI, HostNetwork: true}})
+	objects, err := renderLines(deploy.Values{Sidecars: inject.Installation{Enabled: true, HostNetwork: true}})
 	templates := map[string]string{}
 	for id, lines := range objects {
-		if strings.HasSuffix(id, " "+inject.DaemonSetName) {
-			templates[id] = conditional(hasDaemonSet, strings.Join(lines, ""), "")
-		}
 		if strings.HasSuffix(id, " "+inject.HostNetworkPolicyName) {
 			templates[id] = conditional(hasHostNetwork, strings.Join(lines, ""), "")
 		}

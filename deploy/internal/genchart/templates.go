@@ -30,6 +30,7 @@ var features = []feature{
 	{"$.Values.trustDomain", deploy.Values{TrustDomain: "example", RecoveryRecipient: "example", CreateBefore: "2001-01-01"}},
 	{"$.Values.network", deploy.Values{Network: "example", NoGateway: true, Expose: "pod"}},
 	{hasSidecars, deploy.Values{Sidecars: inject.Installation{Enabled: true}}},
+	{hasNodeDaemon, deploy.Values{NodeDaemon: true}},
 	{`dig "enabled" false ` + ingressValues, deploy.Values{Ingress: ingress.Installation{Enabled: true}}},
 	{`dig "enabled" false ` + egressValues, deploy.Values{Egress: gateway.Installation{Enabled: true}}},
 }
@@ -121,18 +122,16 @@ func templates() (map[string][]byte, error) {
 		}
 		add(id, template)
 	}
-	forSidecars, err := sidecarTemplates()
-	if err != nil {
-		return nil, err
+	for _, part := range []func() (map[string]string, error){sidecarTemplates, nodeTemplates, gatewayTemplates} {
+		templates, err := part()
+		if err != nil {
+			return nil, err
+		}
+		for id, template := range templates {
+			add(id, template)
+		}
 	}
-	for id, template := range forSidecars {
-		add(id, template)
-	}
-	gateways, err := gatewayTemplates()
-	for id, template := range gateways {
-		add(id, template)
-	}
-	return files, err
+	return files, nil
 }
 
 // perReplica repeats an object of the first pod for every pod.
@@ -147,11 +146,19 @@ func perReplica(id, template string) string {
 func conditional(condition, then, otherwise string) string {
 	switch {
 	case then == "":
-		return conditional("not ("+condition+")", otherwise, "")
+		return conditional(not(condition), otherwise, "")
 	case otherwise != "":
 		then += "{{- else }}\n" + otherwise
 	}
 	return "{{- if " + condition + " }}\n" + then + "{{- end }}\n"
+}
+
+// not returns the opposite of a condition.
+func not(condition string) string {
+	if inner, isNegated := strings.CutPrefix(condition, "not ("); isNegated {
+		return strings.TrimSuffix(inner, ")")
+	}
+	return "not (" + condition + ")"
 }
 
 // A change replaces the lines [from, to) with a text if its condition holds.

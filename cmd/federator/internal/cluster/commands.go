@@ -26,7 +26,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 		a.testConnectionCmd(),
 		a.probePodCmd(),
 		a.testWebhookCmd(),
-		a.cniDaemonCmd(),
+		a.nodePodCmd(),
 		a.ingressControllerCmd(),
 		a.ingressPodCmd(),
 		a.unlinkCmd(),

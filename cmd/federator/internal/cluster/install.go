@@ -48,6 +48,9 @@ If the pods of your clusters cannot reach each other, give each network a name w
 shared-loadbalancer. A cluster cannot change its network after it has joined. To add
 gateways to a cluster that joined without a name, pass --network default.
 
+With --node-daemon, a privileged DaemonSet in kube-system frees pods from endpoints that are
+lost, shows drills who calls, and can move kept connections. --node-daemon=false removes it.
+
 With --sidecars, the pods of namespaces with the label federator.dev/inject=enabled get a
 sidecar when they are next created. --sidecars=false ends that. Before it enables
 sidecars, the command starts a pod to test that the API server can reach their webhook.
@@ -90,6 +93,7 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 		"sidecars": "the installed value, else false", "sidecar-capture": "the installed value, else init",
 		"sidecar-webhook-port":         "the installed value, else 7448, or 10250 if the API server reaches only that port",
 		"sidecar-webhook-host-network": "the installed value, else false", "openshift": "the installed value, else true on OpenShift",
+		"node-daemon":         "the installed value, else false",
 		"sidecar-envoy-image": "the installed value, else Envoy's official image",
 		"cni-config-dir":      "the installed value, else /etc/cni/net.d", "cni-binary-dir": "the installed value, else /opt/cni/bin",
 	})
@@ -253,6 +257,7 @@ func withInstalledDefaults(v deploy.Values, facts *install.Facts, passed func(fl
 		v.Replicas, v.Paused = facts.Replicas, facts.Replicas == 0 // Replicas 0 alone would mean the default
 	}
 	setIf(!passed("ephemeral"), &v.Ephemeral, facts.Ephemeral)
+	setIf(!passed("node-daemon"), &v.NodeDaemon, facts.NodeDaemon)
 	setIf(!passed("service-monitor"), &v.ServiceMonitor, facts.Monitored)
 	return withInstalledNetwork(v, facts, passed)
 }

@@ -64,6 +64,7 @@ func (j *joinFlags) flags(f *pflag.FlagSet) []string {
 		"expose":        "as in --to, or shared-loadbalancer with --network",
 		"gateway-image": "as in --to",
 		"sidecars":      "as in --to",
+		"node-daemon":   "as in --to",
 		"openshift":     "true on OpenShift",
 	})
 	return names
@@ -185,9 +186,10 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 	return err
 }
 
-// withDefaultsOfMember fills in omitted flags with the images, exposure and network of member, the cluster of --to.
+// withDefaultsOfMember fills in omitted flags with the images, exposure, network and node daemon of member, the cluster of --to.
 func withDefaultsOfMember(v deploy.Values, member *install.Facts, passed func(flag string) bool) deploy.Values {
 	setIf(!passed("image") && member.Image != "", &v.Image, member.Image)
+	setIf(!passed("node-daemon"), &v.NodeDaemon, member.NodeDaemon)
 	if !passed("expose") && v.Network != "" {
 		v.Expose = "shared-loadbalancer"
 	} else if !passed("expose") {
@@ -202,6 +204,11 @@ func withDefaultsOfMember(v deploy.Values, member *install.Facts, passed func(fl
 
 // checkMatchesInstalled returns an error if a flag conflicts with the existing installation.
 func (j *joinFlags) checkMatchesInstalled(cmd *cobra.Command, existing *install.Facts) error {
+	if cmd.Flags().Changed("node-daemon") && j.values.NodeDaemon != existing.NodeDaemon {
+		return usage.Errorf("%s is installed already, and join cannot add or remove its node daemon; run %s",
+			existing.Context, installed.Target{Context: existing.Context, Namespace: existing.Namespace}.Federator(
+				"install", fmt.Sprint("--node-daemon=", j.values.NodeDaemon)))
+	}
 	for flag, values := range map[string]struct{ passed, installed string }{
 		"image": {j.values.Image, existing.Image}, "expose": {j.values.Expose, existing.Expose},
 		"gateway-image":    {j.values.GatewayImage, existing.GatewayImage},

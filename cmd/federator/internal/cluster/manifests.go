@@ -48,10 +48,11 @@ secrets. The directory deploy/clusters has the same objects for kustomize.`,
 	return cmd
 }
 
-// podFlags registers the flags that configure the pods of the replicas, the gateways, the sidecars and ingress.
+// podFlags registers the flags that configure the pods of the replicas, the gateways, the nodes, the sidecars and ingress.
 func podFlags(f *pflag.FlagSet, v *deploy.Values) {
 	gatewayFlags(f, v)
 	sidecarFlags(f, &v.Sidecars)
+	f.BoolVar(&v.NodeDaemon, "node-daemon", false, "run a privileged DaemonSet that sees, moves and rescues the connections of pods")
 	ingressFlags(f, &v.Ingress)
 	egressFlags(f, &v.Egress)
 	f.BoolVar(&v.OpenShift, "openshift", false, "omit the pods' fixed user and group IDs, which OpenShift refuses")

@@ -44,7 +44,7 @@ func sidecarPurposes(wanted, installed inject.Installation) (purposes []install.
 		purposes = append(purposes, install.ToInstallSidecars)
 	}
 	if wanted.UsesCNI() {
-		purposes = append(purposes, install.ToInstallCNI)
+		purposes = append(purposes, install.ToInstallDaemonSet)
 	}
 	if installed.Enabled && !wanted.Enabled {
 		purposes = append(purposes, install.ToRemoveSidecars)
@@ -61,6 +61,13 @@ func inspectBeforeInstall(ctx context.Context, c *laptop.Cluster, flags *install
 	sidecars, sidecarsErr := components.Sidecars(ctx, c.Core, c.Namespace)
 	flags.values.Sidecars = withInstalledSidecars(flags.values.Sidecars, sidecars, passed)
 	purposes := append(installPurposes(ctx, c, flags.values), sidecarPurposes(flags.values.Sidecars, sidecars)...)
+	hasNodeDaemon := install.Installed(ctx, c).NodeDaemon
+	setIf(!passed("node-daemon"), &flags.values.NodeDaemon, hasNodeDaemon)
+	if flags.values.NodeDaemon {
+		purposes = append(purposes, install.ToInstallDaemonSet)
+	} else if hasNodeDaemon {
+		purposes = append(purposes, install.ToRemoveDaemonSet)
+	}
 	ingress, ingressErr := components.Ingress(ctx, c.Core, c.Namespace)
 	flags.values.Ingress = withInstalledIngress(flags.values.Ingress, ingress, passed)
 	purposes = append(purposes, ingressPurposes(flags.values.Ingress, ingress)...)

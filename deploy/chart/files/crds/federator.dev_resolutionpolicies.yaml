@@ -390,16 +390,17 @@ spec:
                 - message: expected 1ms to 1s
                   rule: duration(self) >= duration('1ms') && duration(self) <= duration('1s')
               testRequest:
-                description: TestRequest is a harmless HTTP GET request, which each
-                  region sends to the service during a drill.
+                description: TestRequest is a harmless request or connection, which
+                  each region sends to the service during a drill.
                 properties:
                   contains:
                     description: Contains is a text that the body of the response
-                      must have.
+                      must have, or without a path the server's greeting.
                     maxLength: 256
                     type: string
                   path:
-                    description: Path begins with a slash, and may have a query.
+                    description: Path begins with a slash, and may have a query. Without
+                      it, the test only opens a connection.
                     maxLength: 256
                     pattern: ^/[!-~]*$
                     type: string
@@ -420,11 +421,10 @@ spec:
                       rule: duration(self) >= duration('10ms') && duration(self) <=
                         duration('5s')
                   tls:
-                    description: TLS makes the request use HTTPS. The server's certificate
+                    description: TLS makes the request use TLS. The server's certificate
                       is not verified.
                     type: boolean
                 required:
-                - path
                 - port
                 type: object
               weights:

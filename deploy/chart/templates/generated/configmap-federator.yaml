@@ -9,6 +9,9 @@ data:
   network:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- if $.Values.nodeDaemon }}
+  nodeDaemon: "true"
+{{- end }}
   region: {{ $.Values.region | quote }}
 kind: ConfigMap
 metadata:

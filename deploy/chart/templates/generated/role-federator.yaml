@@ -31,6 +31,7 @@ rules:
   - ""
   resourceNames:
   - federator-init
+  - federator-gateway-trust
   resources:
   - configmaps
   verbs:

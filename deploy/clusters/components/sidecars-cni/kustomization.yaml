@@ -3,7 +3,8 @@
 # the overlay that adds it must not set a namespace.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-resources:
-  - daemonset.yaml
+components:
+  - ../node
 patches:
+  - path: daemonset.yaml
   - path: statefulset.yaml

@@ -1,20 +1,22 @@
 {{- /* Generated from deploy/clusters by make chart. Do not edit. */}}
-{{- if and (dig "enabled" false (default dict $.Values.sidecars)) (eq (dig "capture" "init" (default dict $.Values.sidecars)) "cni") }}
+{{- if $.Values.nodeDaemon }}
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
+kind: Role
 metadata:
   labels:
-    app.kubernetes.io/name: federator-cni
+    app.kubernetes.io/name: federator-node
     {{- with include "federator.labels" $ | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-  name: federator-cni
+  name: federator-node
+  namespace: {{ $.Release.Namespace | quote }}
 rules:
 - apiGroups:
   - ""
+  resourceNames:
+  - federator-gateway-trust
   resources:
-  - pods
+  - configmaps
   verbs:
-  - list
-  - watch
+  - get
 {{- end }}

@@ -1,0 +1,20 @@
+{{- /* Generated from deploy/clusters by make chart. Do not edit. */}}
+{{- if or $.Values.nodeDaemon (and (dig "enabled" false (default dict $.Values.sidecars)) (eq (dig "capture" "init" (default dict $.Values.sidecars)) "cni")) }}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/name: federator-node
+    {{- with include "federator.labels" $ | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: federator-node
+rules:
+- apiGroups:
+  - ""
+  resources:
+  - pods
+  verbs:
+  - list
+  - watch
+{{- end }}
