@@ -85,6 +85,9 @@ func predictAndCause(t *testing.T, random *rand.Rand) (verdict string, fails boo
 	asked := pick(random, f.regions).catalog
 	world := World{Services: asked.Services(), Conditions: asked.Conditions()}
 	world.Callers = &ledger.Look{Conditions: world.Conditions, View: f.served(t.Context())}
+	if !slices.ContainsFunc(f.regions, func(r *simRegion) bool { return r.lookedUp(t.Context(), time.Time{}) != nil }) {
+		seeing(&list{Endpoints: reportsOf(world.Services[0])})(&world) // the machines see no plain client
+	}
 	analysis := Analyze(world, []Outage{{place}}, catalog.ServiceName{})
 	verdict = analysis.GetLosses()[0].GetVerdict()
 
