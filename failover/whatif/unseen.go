@@ -29,7 +29,7 @@ func unseenDemand(s *catalog.Service, capacity *catalog.Capacity, look *ledger.L
 	case a.OnlyReporting, len(capacity.UnreportedDemand) > 0, ledger.Flaw(a.Outside) == nil && len(plain) == 0:
 		return ""
 	case capacity.Load != nil:
-		if regions := uncountedRegions(a, look); len(regions) > 0 {
+		if regions := uncountedRegions(a); len(regions) > 0 {
 			return "the load query has shown no traffic in " + brief.List(regions, 3) + ", so it may count nothing; correct capacity.load"
 		}
 		return ""
@@ -73,15 +73,17 @@ func plainCallers(a ledger.Account, look *ledger.Look) []string {
 	return slices.Sorted(maps.Keys(others))
 }
 
-// uncountedRegions returns those whose query has never been above 0, although calls arrive there. An idle standby is none of them,
-// unless the query has shown no traffic anywhere.
-func uncountedRegions(a ledger.Account, look *ledger.Look) []string {
+// uncountedRegions returns those whose query has never been above 0, although about a call a second arrives there. A query may miss
+// a rarer one, or leave it out as a scrape. So an idle standby is none of them, unless the query has shown no traffic anywhere.
+func uncountedRegions(a ledger.Account) []string {
 	isCalled := map[string]bool{}
 	for _, c := range a.Clients {
-		isCalled[c.Region] = isCalled[c.Region] || c.Requests > 0
+		isCalled[c.Region] = isCalled[c.Region] || c.Requests >= 1
 	}
 	for _, c := range ledger.Calls(a.Outside) {
-		isCalled[c.To.Region] = isCalled[c.To.Region] || c.IsActive() && c.Idle.AsDuration() < look.ClientWindow
+		pause := c.Pause.AsDuration()
+		isSteady := c.ConnectionsPerSecond >= 1 || pause > 0 && pause <= 2*time.Second
+		isCalled[c.To.Region] = isCalled[c.To.Region] || isSteady && c.IsActive()
 	}
 	silent := slices.DeleteFunc(slices.Sorted(maps.Keys(a.Elsewhere)), func(region string) bool {
 		load := a.Elsewhere[region]

@@ -174,6 +174,13 @@ func TestAnalyzeIsOKOnlyIfNothingIsUnknown(t *testing.T) {
 			name: "it is 0 where a client calls", capacity: catalog.Capacity{Load: load}, demand: queried, want: "no traffic in us,",
 			change: seeing(&list{Loads: loads(true, false), Clients: envoy}),
 		},
+		{
+			name: "it has missed a single call to the standby", capacity: catalog.Capacity{Load: load}, demand: queried,
+			change: seeing(&list{
+				Loads: loads(false, true), Endpoints: machines("10.9.0.1"),
+				Clients: []*arrivalspb.Client{{Service: "shop/checkout", Region: "eu", Requests: 0.02}},
+			}),
+		},
 		{name: "lookups", demand: []catalog.Demand{entry("eu", catalog.LookedUp, "")}, want: "clients look it up in eu"},
 		{
 			name: "lookups with a declared demand", demand: []catalog.Demand{entry("eu", catalog.LookedUp, "")},
