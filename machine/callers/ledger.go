@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -248,15 +249,26 @@ func (l *ledger) report(limit int, leftOpen map[netip.Addr]arrivalspb.Doubt, now
 	return out
 }
 
-// stillConnecting returns the callers whose last new connection is not older than their usual pauses between two.
-func (l *ledger) stillConnecting(now time.Time) (addresses []netip.Addr) {
+// stillConnecting returns the callers whose last new connection is not older than their usual pauses between two. With pools, a
+// call on a kept HTTP connection counts like a new one.
+func (l *ledger) stillConnecting(now time.Time, pools bool) (addresses []netip.Addr) {
 	const leastQuiet, longestPause = 2 * time.Second, 30 * time.Second
+	keepsHTTP := map[netip.Addr]bool{}
+	for _, c := range l.connections {
+		if pools && strings.HasPrefix(l.protocols[c.Local.Port()], "http") {
+			keepsHTTP[c.Remote.Addr()] = true
+		}
+	}
 	for address, p := range l.peers {
-		usual := p.connected.pause()
+		events := p.connected
+		if keepsHTTP[address] {
+			events = p.used
+		}
+		usual := events.pause()
 		if usual > longestPause { // its cache expires between two connections
 			usual = 0
 		}
-		if now.Sub(p.connected.last) < max(leastQuiet, usual*3/2) {
+		if now.Sub(events.last) < max(leastQuiet, usual*3/2) {
 			addresses = append(addresses, address)
 		}
 	}

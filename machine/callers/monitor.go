@@ -391,13 +391,14 @@ func (m *Monitor) closeDue() (hasWork bool) {
 }
 
 // StillConnecting returns the clients that keep opening connections to the endpoints, apart from some. Only these may yet move by
-// themselves, when their cached address expires.
-func (m *Monitor) StillConnecting(except []lease.Key) (clients []netip.Addr) {
+// themselves, when their cached address expires. With pools, it adds those that call on a kept HTTP connection. Java's clients choose
+// one by the cached address for each call, and fail until that expires if the server stops.
+func (m *Monitor) StillConnecting(except []lease.Key, pools bool) (clients []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, w := range m.endpoints {
 		if !slices.Contains(except, w.Key()) {
-			clients = append(clients, w.stillConnecting(m.listed)...)
+			clients = append(clients, w.stillConnecting(m.listed, pools)...)
 		}
 	}
 	return clients

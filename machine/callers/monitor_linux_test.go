@@ -169,11 +169,18 @@ func TestMonitorReportsALossOnlyForTheBusyEndpoint(t *testing.T) {
 	quiet, busy := newServer(t), newServer(t)
 	quiet.Watch([]Endpoint{quiet.endpoint, busy.endpoint})
 	quiet.start(lease.Order{Share: locality.Unit})
-	quiet.Monitor.mu.Lock() // the monitor falls behind
-	busy.flood(2, 4000)
-	quiet.flood(3, 1)
-	quiet.flood(4, 1)
-	quiet.Monitor.mu.Unlock()
+	// A worker of the kernel sends the endings. On a busy machine it lags, and then some arrive only after the monitor reads again.
+	await.True(t, patience, "the queue to overflow", func() bool {
+		quiet.Monitor.mu.Lock() // the monitor falls behind
+		defer quiet.Monitor.mu.Unlock()
+		if !quiet.endpoints[1].lost.IsZero() {
+			return true
+		}
+		busy.flood(2, 4000)
+		quiet.flood(3, 1)
+		quiet.flood(4, 1)
+		return false
+	})
 	quiet.await("the quiet endpoint's callers, and the other's loss", func(e *arrivalspb.Endpoint) bool {
 		return len(e.Callers) == 2 && e.SinceLoss == nil && quiet.all[1].SinceLoss != nil
 	})
@@ -252,20 +259,26 @@ func TestMonitorLeavesDoubtfulConnectionsOpenUntilTheDeadline(t *testing.T) {
 	}
 }
 
-func TestOnlyNewConnectionsProlongADrain(t *testing.T) {
+func TestWhoProlongsADrain(t *testing.T) {
 	t.Parallel()
-	s := newServer(t).start(lease.Order{Share: locality.Unit})
+	s := newServer(t)
+	s.endpoint.Ports[0].Name = "http"
+	s.Watch([]Endpoint{s.endpoint})
+	s.start(lease.Order{Share: locality.Unit})
 	kept := s.dial(2, net.Dialer{})
 	await.Until(t, patience, "only the client with new connections to count", func() error {
 		must.OK(t, call(kept, "0"))
 		s.flood(3, 1)
 		s.await("both callers", func(e *arrivalspb.Endpoint) bool { return len(e.Callers) == 2 })
-		if found := s.StillConnecting(nil); len(found) != 1 || found[0] != netip.MustParseAddr("127.0.0.3") {
+		if found := s.StillConnecting(nil, false); len(found) != 1 || found[0] != netip.MustParseAddr("127.0.0.3") {
 			return fmt.Errorf("found %v", found)
+		}
+		if found := s.StillConnecting(nil, true); len(found) != 2 {
+			return fmt.Errorf("found %v while pools count", found)
 		}
 		return nil
 	})
-	if found := s.StillConnecting([]lease.Key{s.endpoint.Key()}); len(found) > 0 {
+	if found := s.StillConnecting([]lease.Key{s.endpoint.Key()}, true); len(found) > 0 {
 		t.Errorf("expected no client of an excepted endpoint, found %v", found)
 	}
 }

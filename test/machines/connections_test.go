@@ -120,17 +120,16 @@ type caller struct {
 	*world.Process
 }
 
-func (w site) newShop(name string, programs []program, more ...string) *shop {
+func (w site) newShop(name string, programs []program) *shop {
 	s := &shop{site: w, service: "shop/" + name, settled: 12 * time.Second}
 	serve := func(region string) *world.Process {
 		flags := []string{"--service", s.service, "--port", "http=8080", "--check", "http:/", "--check-timeout", "10s"}
-		p := w.NewMachine(region).As(s.service).Run("server", slices.Concat(flags, more, []string{"--"}, world.Self(loggingServerRole, region))...)
+		p := w.NewMachine(region).As(s.service).Run("server", slices.Concat(flags, []string{"--"}, world.Self(loggingServerRole, region))...)
 		p.AwaitRegistration(s.service)
 		return p
 	}
 	s.west, s.east = serve("west"), serve("east")
-	w.Apply(fmt.Sprintf(`{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {namespace: shop, name: %s},
-		spec: {service: %[1]s, ramp: 0s, testRequest: {port: 8080, path: /}}}`, name))
+	s.applyPolicy(nil)
 	w.answersIn("west", s.service, s.west)
 	resolver, _, _ := strings.Cut(w.Replica("west").DNS, ":")
 	for _, p := range programs {
@@ -225,14 +224,7 @@ func TestRealClientsAreSeenAndMoved(t *testing.T) {
 	})
 	w.run("clean stop", func(w site) {
 		suite.Full.Require(w)
-		others := slices.DeleteFunc(slices.Clone(programs), func(p program) bool { return p.habit == caches })
-		w.newShop("stopped", others).testCleanStop()
-	})
-	// Java keeps its connection, which prolongs no drain, and its address for 30 s. So the manual advises a fixed drain.
-	w.run("clean stop with a fixed drain", func(w site) {
-		suite.Full.Require(w)
-		caching := slices.DeleteFunc(slices.Clone(programs), func(p program) bool { return p.habit != caches })
-		w.newShop("drained", caching, "--drain", "35s").testCleanStop()
+		w.newShop("stopped", programs).testCleanStop()
 	})
 }
 
@@ -292,13 +284,23 @@ func (s *shop) testDrill() {
 	}
 }
 
+// stopThoseThatNeverResolve also takes them off the list of callers, or the next drill would miss them.
 func (s *shop) stopThoseThatNeverResolve() {
+	var retired []string
 	s.clients = slices.DeleteFunc(s.clients, func(c caller) bool {
 		if c.habit == neverResolves {
 			c.Kill()
+			retired = append(retired, c.Machine.Address()+"/32")
 		}
 		return c.habit == neverResolves
 	})
+	s.applyPolicy(retired)
+}
+
+func (s *shop) applyPolicy(ignored []string) {
+	s.Apply(fmt.Sprintf(`{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {namespace: shop, name: %s},
+		spec: {service: %[1]s, ramp: 0s, testRequest: {port: 8080, path: /}, ignoreCallers: [%s]}}`,
+		strings.TrimPrefix(s.service, "shop/"), strings.Join(ignored, ", ")))
 }
 
 // The clients that a drill names even with closing turned on are those that never recover.

@@ -28,7 +28,9 @@ const (
 	drainMargin = time.Second
 	// leastCacheTime is how long some caches keep an answer with a shorter TTL. CoreDNS's does by default.
 	leastCacheTime = 5 * time.Second
-	// maxDefaultDrain covers the 30 s for which a JVM keeps an address, and stays within a service manager's stop timeout.
+	// javaCacheTime is how long a JVM keeps an address, with the time that its resolver may have kept it before.
+	javaCacheTime = 32 * time.Second
+	// maxDefaultDrain covers that, and stays within a service manager's stop timeout.
 	maxDefaultDrain = 40 * time.Second
 	// maxContainerDrain leaves the program 4 s of the 10 s after which Docker kills a container.
 	maxContainerDrain = 6 * time.Second
@@ -316,7 +318,7 @@ func (s *session) drain(ctx context.Context, fixed time.Duration) {
 func (s *session) awaitClients(ctx context.Context, endpoints int, moved, deadline time.Time) {
 	for began := time.Now(); ; {
 		status, _ := s.leases.Status()
-		connecting := s.callers.StillConnecting(status.Last)
+		connecting := s.callers.StillConnecting(status.Last, time.Since(began) < javaCacheTime)
 		switch now := time.Now(); {
 		case len(status.Last) >= endpoints && now.Sub(began) >= lastServerDrain:
 			s.log.Info("not waiting for clients, because they have no other endpoint to move to")
