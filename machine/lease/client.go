@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/rescue"
 	"github.com/federator/federator/peering/enroll"
 	"github.com/federator/federator/peering/machinetoken"
 )
@@ -31,6 +32,8 @@ type Config struct {
 	Learned func(addresses []string)
 	// Refresh updates the pins of Machine. It is called when a replica presents an unknown root.
 	Refresh func(context.Context) error
+	// Rescuer is told which of the servers of its clients are lost.
+	Rescuer *rescue.Rescuer
 	// Dial opens a TCP connection.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }

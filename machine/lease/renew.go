@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -75,7 +76,7 @@ func (c *Client) serve(ctx context.Context, conn *connection) error {
 				due = realign(due, time.Now().Add(nextRenewal(report)))
 				renew.Reset(time.Until(due))
 			}
-			err = c.take(conn, report)
+			err = cmp.Or(c.take(conn, report), c.rescue(conn, report))
 		}
 	}
 	if errors.Is(err, errNoAnswer) && len(c.known) > 1 {
@@ -109,6 +110,21 @@ func (c *Client) take(conn *connection, r *Report) error {
 		c.noteOrders(r.Orders)
 	}
 	c.noteResult(r)
+	return nil
+}
+
+// rescue handles what a report says about lost endpoints.
+func (c *Client) rescue(conn *connection, r *Report) error {
+	switch {
+	case c.config.Rescuer == nil:
+	case r.Stranded != nil:
+		c.config.Rescuer.Replace(r.Stranded)
+	case r.Alarm:
+		if dialed := c.config.Rescuer.Dialed(); len(dialed) > 0 {
+			return conn.write(Update{Dialed: dialed[:min(len(dialed), MaxDialed)]})
+		}
+		c.config.Rescuer.Replace(nil)
+	}
 	return nil
 }
 

@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/netip"
 	"time"
 
+	"github.com/federator/federator/machine/rescue"
 	"github.com/federator/federator/peering/machinetoken"
 )
 
@@ -27,6 +29,9 @@ const (
 	MaxHello = 4 << 10
 	MaxFrame = 256 << 10
 )
+
+// MaxDialed limits [Update.Dialed], so that it fits a frame.
+const MaxDialed = 4096
 
 // Hello is the first message of a client. The replica answers with a [Report].
 type Hello struct {
@@ -51,6 +56,9 @@ type Update struct {
 	Failures []Failure `json:"failures,omitempty"`
 	// Arrivals is an [arrivalspb.ArrivalList]. An update that has one has nothing else, and gets no answer.
 	Arrivals []byte `json:"arrivals,omitempty"`
+	// Dialed are the servers to which the machine's program is connected. Such an update follows a [Report.Alarm], has nothing else,
+	// and is answered with [Report.Stranded].
+	Dialed []netip.AddrPort `json:"dialed,omitempty"`
 }
 
 // Report is every message of a replica.
@@ -67,6 +75,10 @@ type Report struct {
 	// Orders replace all earlier ones unless they are nil. The first report has an empty list, which says that the replica
 	// accepts [Update.Arrivals].
 	Orders []Order `json:"orders,omitzero"`
+	// Alarm says that endpoints were lost, or are no longer. Their list could be far longer than those of the machines' connections.
+	Alarm bool `json:"alarm,omitempty"`
+	// Stranded has those of [Update.Dialed] that are detoured or lost. Unless it is nil, it replaces all earlier ones.
+	Stranded map[netip.AddrPort]rescue.State `json:"stranded,omitzero"`
 
 	// Seq is that of the update which the remaining fields describe. It is zero if they are not set.
 	Seq uint64 `json:"seq,omitempty"`

@@ -108,6 +108,7 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 			k.recordLosses(ctx, t)
 		})
 		running.Go(func() { k.followTokens(ctx, t) })
+		running.Go(func() { k.raiseAlarms(ctx, t) })
 	})
 	clock := wait.ClockOf(ctx)
 	defer clock.Watch(wait.IdleStep)()

@@ -149,17 +149,20 @@ func (k *Keeper) receive(ctx context.Context, s *session, t *table, c *client) e
 		}
 		now := time.Now()
 		c.renew(now)
-		if isUpdate && len(update.Arrivals) > 0 {
+		switch {
+		case !isUpdate:
+		case len(update.Arrivals) > 0:
 			k.noteArrivals(c, update.Arrivals)
-			*update = lease.Update{}
-		} else if isUpdate {
+		case len(update.Dialed) > 0:
+			k.change(func(time.Time) { c.send(t.strandedOf(update.Dialed)) })
+		default:
 			if err := validate(update); err != nil {
 				s.send(lease.Report{Refusal: &lease.Refusal{Reason: fmt.Sprintf("%.500s", err.Error()), Permanent: true}})
 				return err
 			}
 			k.changeAndWake(func(now time.Time) { t.apply(c, *update, now) })
-			*update = lease.Update{}
 		}
+		*update = lease.Update{}
 		if !limiter.AllowN(now, 1) && !wait.For(ctx, time.Second/framesPerSecond) {
 			return ctx.Err()
 		}

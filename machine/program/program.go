@@ -4,6 +4,7 @@ package program
 
 import (
 	"context"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/mesh/sockets"
 )
 
 // Options say how a program is run.
@@ -200,6 +202,16 @@ func (p *Program) processes() []int {
 		return []int{-p.pid}
 	}
 	return nil
+}
+
+// Sockets returns the files of the sockets of the program's process group, by inode.
+func (p *Program) Sockets() map[uint32]sockets.File {
+	files := map[uint32]sockets.File{}
+	members, _ := groupMembers(p.pid) // without /proc, it has none
+	for _, pid := range members {
+		maps.Copy(files, sockets.FilesOf(pid))
+	}
+	return files
 }
 
 // SignalOthers sends a signal to the processes that the program has left behind, and reports whether there are any.

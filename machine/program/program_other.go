@@ -3,6 +3,7 @@
 package program
 
 import (
+	"errors"
 	"os"
 	"os/signal"
 	"syscall"
@@ -16,6 +17,8 @@ func tether(int, syscall.Signal) (release func()) { return func() {} }
 
 // groupRuns returns true, because zombies are reaped soon.
 func groupRuns(int) bool { return true }
+
+func groupMembers(int) ([]int, error) { return nil, errors.ErrUnsupported }
 
 // followSuccessors does nothing, because only Linux lists the listeners of a process.
 func (*Program) followSuccessors() {}

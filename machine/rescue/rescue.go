@@ -1,7 +1,7 @@
 // Package rescue frees clients from endpoints that no longer answer. Without it, a new connection keeps retransmitting its SYN to the
 // endpoint that kube-proxy first chose, and a kept one hangs until TCP gives up after 15 minutes.
 //
-//	the catalog ─> States ─> a machine's leases, or a node's stream ─> Rescuer ─> conntrack, and the clients' sockets
+//	the catalog ─> UsesOf ─> a machine's leases, or a node's stream ─> Rescuer ─> conntrack, and the clients' sockets
 //
 // A reset gives the client the familiar ECONNRESET. An orderly close could make a response that was cut off look complete.
 package rescue
@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,6 +38,14 @@ type Clients struct {
 	Open func(addresses map[netip.Addr]bool) []sockets.Namespace
 	// Files returns the files of the clients' sockets in a namespace, by inode. Other sockets are left alone.
 	Files func(sockets.Namespace) map[uint32]sockets.File
+}
+
+// ProgramClients are the sockets of one program in this process's own network namespace.
+func ProgramClients(files func() map[uint32]sockets.File) Clients {
+	return Clients{
+		Open:  func(map[netip.Addr]bool) []sockets.Namespace { return []sockets.Namespace{{}} },
+		Files: func(sockets.Namespace) map[uint32]sockets.File { return files() },
+	}
 }
 
 // Rescuer acts on the states of endpoints.
@@ -82,6 +91,29 @@ func (r *Rescuer) Replace(states map[netip.AddrPort]State) {
 	for endpoint, state := range states {
 		r.Mark(endpoint, state)
 	}
+}
+
+// Dialed returns the peers of the connections that the clients have opened, in order.
+func (r *Rescuer) Dialed() (peers []netip.AddrPort) {
+	for _, namespace := range r.clients.Open(nil) {
+		all, err := namespace.List()
+		r.note(err)
+		files := r.clients.Files(namespace)
+		namespace.Close()
+		listens := map[uint16]bool{}
+		for _, s := range all {
+			if s.State == sockets.Listen {
+				listens[s.Local.Port()] = true
+			}
+		}
+		for _, s := range all {
+			if _, isOfClient := files[s.Inode]; isOfClient && !listens[s.Local.Port()] {
+				peers = append(peers, s.Remote)
+			}
+		}
+	}
+	slices.SortFunc(peers, netip.AddrPort.Compare)
+	return slices.Compact(peers)
 }
 
 // Err returns why the last round could not do all its work.

@@ -23,8 +23,8 @@ const (
 	Lost
 )
 
-// States returns the state of each endpoint of one of a service's backends.
-func States(s *catalog.Service, b *catalog.Backend, c *catalog.Conditions) []State {
+// statesOf returns the state of each endpoint of one of a service's backends.
+func statesOf(s *catalog.Service, b *catalog.Backend, c *catalog.Conditions) []State {
 	states := slices.Repeat([]State{Serving}, len(b.Set.Endpoints))
 	isDetoured := c.Detours[b.Region].Moves(s.Name) && slices.ContainsFunc(locality.Resolve(locality.Input{Service: s, Conditions: c}).Omitted,
 		func(o locality.Omission) bool { return o.Cause == locality.Detour && o.Region == b.Region })

@@ -73,7 +73,9 @@ func (d *daemon) reportFlows(ctx context.Context) {
 }
 
 func (d *daemon) look(f *flows) *nodespb.Flows {
-	pods, own, now := d.pods.all(), nodeAddresses(), time.Now()
+	pods := d.pods.all()
+	own := nodeAddresses()
+	now := time.Now()
 	entries, err := conntrack.List(d.targets.has)
 	if err != nil {
 		return &nodespb.Flows{Problem: err.Error()}
@@ -109,7 +111,9 @@ func callerOf(e conntrack.Entry, pods map[netip.Addr]pod, own []netip.Addr) (fro
 // note takes the entries that lead to targets.
 func (f *flows) note(entries []conntrack.Entry, pods map[netip.Addr]pod, own []netip.Addr, now time.Time) {
 	for _, one := range f.all {
-		one.open, one.unanswered, one.opened = 0, 0, 0
+		one.open = 0
+		one.unanswered = 0
+		one.opened = 0
 	}
 	known := make(map[uint32]bool, len(entries))
 	f.isFull = false

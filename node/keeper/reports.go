@@ -117,8 +117,8 @@ func (k *Keeper) Arrivals(selects func(service string) bool, window time.Duratio
 func (k *Keeper) callsOf(f *nodespb.Flow, selects func(string) bool, within time.Duration, withHistory bool) (calls []*arrivalspb.Client) {
 	to, _ := netip.ParseAddrPort(f.To) // an invalid one is no target
 	for _, u := range k.targets.byAddress[to] {
-		isRepeated := len(calls) > 0 && calls[len(calls)-1].Service == u.service.String() // endpoints share a lane
-		if isRepeated || !selects(u.service.String()) {
+		isRepeated := len(calls) > 0 && calls[len(calls)-1].Service == u.Service.String() // endpoints share a lane
+		if isRepeated || !selects(u.Service.String()) {
 			continue
 		}
 		c := &arrivalspb.Client{
@@ -126,10 +126,10 @@ func (k *Keeper) callsOf(f *nodespb.Flow, selects func(string) bool, within time
 			Pod:          f.Pod,
 			Address:      f.From,
 			ClientRegion: k.Self.Region,
-			Service:      u.service.String(),
-			Region:       u.region,
-			Cluster:      u.cluster,
-			Zone:         u.zone,
+			Service:      u.Service.String(),
+			Region:       u.Region,
+			Cluster:      u.Cluster,
+			Zone:         u.Zone,
 			Open:         float64(f.Open),
 			Unanswered:   f.Unanswered,
 			HasSucceeded: f.Open > 0 || f.SinceAccepted != nil && f.SinceAccepted.AsDuration() < within,

@@ -119,15 +119,15 @@ func (k *Keeper) startTrials(scope catalog.Scope, results chan<- *nodespb.Attemp
 			to, _ := netip.ParseAddrPort(f.To)
 			from, _ := netip.ParseAddr(f.From)
 			for _, u := range k.targets.byAddress[to] {
-				if !scope.Concerns(u.service) || !scope.Contains(u.region, u.cluster, u.zone) || k.Cluster.NodeOf(from) != name {
+				if !scope.Concerns(u.Service) || !scope.Contains(u.Region, u.Cluster, u.Zone) || k.Cluster.NodeOf(from) != name {
 					continue
 				}
-				port := trial{service: u.service, port: u.port}
+				port := trial{service: u.Service, port: u.Port}
 				if standbys[port] == nil {
 					standbys[port] = k.standbysOf(u, scope)
 				}
 				for region, addresses := range standbys[port] {
-					t := trial{name, f.Workload, u.service, u.port, region}
+					t := trial{name, f.Workload, u.Service, u.Port, region}
 					if pods[t] != "" || len(pods) >= maxTrials {
 						continue
 					}
@@ -150,13 +150,13 @@ func (k *Keeper) startTrials(scope catalog.Scope, results chan<- *nodespb.Attemp
 // standbysOf returns the addresses to which the cluster's pods would be sent for a port without a scope, by region.
 func (k *Keeper) standbysOf(u use, scope catalog.Scope) map[string][]netip.AddrPort {
 	byRegion := map[string][]netip.AddrPort{}
-	s := k.Catalog.Service(u.service)
+	s := k.Catalog.Service(u.Service)
 	if s == nil {
 		return byRegion
 	}
 	without := *k.Catalog.Conditions()
 	without.Drills = []catalog.DrillInForce{{Scope: scope, Share: locality.Unit, Forced: true}}
-	for _, p := range locality.Resolve(locality.Input{Service: s, Conditions: &without, Port: u.port}).Priorities {
+	for _, p := range locality.Resolve(locality.Input{Service: s, Conditions: &without, Port: u.Port}).Priorities {
 		for _, l := range p.Localities {
 			for i := range l.Endpoints {
 				if e := &l.Endpoints[i]; l.Weight > 0 && e.Weight > 0 && !scope.Contains(l.Region, e.Cluster, l.Zone) {

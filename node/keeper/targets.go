@@ -1,7 +1,6 @@
 package keeper
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -21,15 +20,9 @@ const (
 	expireEvery = 10 * time.Second
 )
 
-// use is one port of an endpoint. Several share an address if their pods are in several services, or behind one lane of a gateway.
+// use is one of an address.
 type use struct {
-	service catalog.ServiceName
-	// port is that of the service.
-	port                  uint16
-	region, cluster, zone string
-	state                 rescue.State
-	// pod is the address of the endpoint in its own network, if it is a pod.
-	pod netip.Addr
+	rescue.Use
 	// gone is when the endpoint left the catalog, or zero.
 	gone time.Time
 }
@@ -56,8 +49,8 @@ func newTargets() *targets {
 // state returns the mildest of the address's uses, because a connection to it may belong to any of them.
 func (t *targets) state(address netip.AddrPort) (mildest rescue.State) {
 	for i, u := range t.byAddress[address] {
-		if i == 0 || u.state < mildest {
-			mildest = u.state
+		if i == 0 || u.State < mildest {
+			mildest = u.State
 		}
 	}
 	return mildest
@@ -82,14 +75,20 @@ func (t *targets) update(c *catalog.Catalog, changes catalog.Changes, now time.T
 	}
 	cond := c.Conditions()
 	for name := range names {
-		changed = append(changed, t.replace(name, usesOf(c.Service(name), cond), now)...)
+		changed = append(changed, t.replace(name, rescue.UsesOf(c.Service(name), cond), now)...)
 	}
 	return changed
 }
 
 // replace takes the current uses of a service, and returns the addresses whose state has changed.
-func (t *targets) replace(name catalog.ServiceName, next map[netip.AddrPort][]use, now time.Time) (changed []netip.AddrPort) {
-	isOwn := func(u use) bool { return u.service == name }
+func (t *targets) replace(name catalog.ServiceName, current map[netip.AddrPort][]rescue.Use, now time.Time) (changed []netip.AddrPort) {
+	next := map[netip.AddrPort][]use{}
+	for address, uses := range current {
+		for _, u := range uses {
+			next[address] = append(next[address], use{Use: u})
+		}
+	}
+	isOwn := func(u use) bool { return u.Service == name }
 	delete(t.expires, name)
 	for _, address := range t.byService[name] {
 		if next[address] != nil {
@@ -99,7 +98,7 @@ func (t *targets) replace(name catalog.ServiceName, next map[netip.AddrPort][]us
 		for _, u := range t.byAddress[address] {
 			if u.gone.IsZero() {
 				u.gone = now
-				u.state = max(u.state, rescue.Left)
+				u.State = max(u.State, rescue.Left)
 			}
 			if due := u.gone.Add(goneFor); isOwn(u) && now.Before(due) {
 				next[address] = append(next[address], u)
@@ -111,13 +110,13 @@ func (t *targets) replace(name catalog.ServiceName, next map[netip.AddrPort][]us
 	for address, uses := range next {
 		before := t.state(address)
 		for i, u := range uses {
-			old, wasKnown := lists.Find(t.byAddress[address], func(old use) bool { return isOwn(old) && old.pod == u.pod && old.port == u.port })
+			old, wasKnown := lists.Find(t.byAddress[address], func(old use) bool { return isOwn(old) && old.Pod == u.Pod && old.Port == u.Port })
 			switch {
-			case u.state != rescue.Left || !u.pod.IsValid() || !wasKnown:
-			case old.state == rescue.Lost: // its node is still dead
-				uses[i].state = rescue.Lost
-			case old.state == rescue.Serving && u.gone.IsZero():
-				t.failedIn[u.region] = true
+			case u.State != rescue.Left || !u.Pod.IsValid() || !wasKnown:
+			case old.State == rescue.Lost: // its node is still dead
+				uses[i].State = rescue.Lost
+			case old.State == rescue.Serving && u.gone.IsZero():
+				t.failedIn[u.Region] = true
 			}
 		}
 		t.byAddress[address] = append(slices.DeleteFunc(t.byAddress[address], isOwn), uses...)
@@ -138,60 +137,11 @@ func (t *targets) replace(name catalog.ServiceName, next map[netip.AddrPort][]us
 func (t *targets) markDead(dead map[deadPod]bool) (changed []netip.AddrPort) {
 	for address, uses := range t.byAddress {
 		for i, u := range uses {
-			if u.state == rescue.Left && dead[deadPod{u.cluster, u.pod}] {
-				uses[i].state = rescue.Lost
+			if u.State == rescue.Left && dead[deadPod{u.Cluster, u.Pod}] {
+				uses[i].State = rescue.Lost
 				changed = append(changed, address)
 			}
 		}
 	}
 	return changed
-}
-
-// usesOf returns those of the TCP ports of a service, which may be nil.
-func usesOf(s *catalog.Service, c *catalog.Conditions) map[netip.AddrPort][]use {
-	uses := map[netip.AddrPort][]use{}
-	if s == nil {
-		return uses
-	}
-	for i := range s.Backends {
-		b := &s.Backends[i]
-		states := rescue.States(s, b, c)
-		for e := range b.WithWithheld() {
-			u := use{service: s.Name, region: b.Region, cluster: b.Set.Cluster, zone: e.Zone, state: rescue.Serving}
-			if len(states) > 0 { // those in maintenance come last, and are left alone
-				u.state = states[0]
-				states = states[1:]
-			}
-			if cmp.Or(e.Origin, b.Set.Source) == "kube" {
-				u.pod = e.Address
-			}
-			for _, p := range b.Set.Ports {
-				u.port = p.Number
-				for _, address := range addressesOf(b, e, p, c) {
-					uses[address] = append(uses[address], u)
-				}
-			}
-		}
-	}
-	return uses
-}
-
-// addressesOf returns where pods reach a port of an endpoint: at its own address, or on its lane of each local gateway.
-func addressesOf(b *catalog.Backend, e *catalog.Endpoint, p catalog.Port, c *catalog.Conditions) (addresses []netip.AddrPort) {
-	if p.Protocol != catalog.TCP {
-		return nil
-	}
-	if !c.Topology.Remote(b.Region) {
-		if number := e.PortNumber(p); number != 0 {
-			return []netip.AddrPort{netip.AddrPortFrom(e.Address, number)}
-		}
-		return nil
-	}
-	lane := b.Lanes.Number(p.Number, e.Slot)
-	if pool := c.Topology.PoolOf(c.Region); pool != nil && lane != 0 {
-		for _, g := range pool.Gateways {
-			addresses = append(addresses, netip.AddrPortFrom(g.Address, lane), netip.AddrPortFrom(g.Address, lane+1))
-		}
-	}
-	return addresses
 }

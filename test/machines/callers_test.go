@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,10 +26,13 @@ var loggingServerRole = world.Role{Name: "logging-server", Run: func(args []stri
 	return (&http.Server{Addr: ":8080", Handler: http.HandlerFunc(answer), ReadHeaderTimeout: patience}).ListenAndServe()
 }}
 
-// callerRole posts to a URL ten times a second, and prints the time and the answer of each call. With a second argument, it closes
-// each connection itself, so that no TIME_WAIT remains at the server.
+// callerRole posts to a URL ten times a second, and prints the time and the answer of each call. With the argument "close", it closes
+// each connection itself, so that no TIME_WAIT remains at the server. With "wait", it has no timeout, like Go's default client.
 var callerRole = world.Role{Name: "caller", Run: func(args []string) error {
 	client := &http.Client{Timeout: 2 * time.Second}
+	if slices.Contains(args, "wait") {
+		client.Timeout = 0
+	}
 	for ; ; time.Sleep(100 * time.Millisecond) {
 		began, answer := time.Now(), []byte("failed")
 		if response, err := client.Post(args[0], "text/plain", strings.NewReader("order")); err == nil {
@@ -38,7 +42,7 @@ var callerRole = world.Role{Name: "caller", Run: func(args []string) error {
 			_ = response.Body.Close()
 		}
 		fmt.Printf("%d %s\n", began.UnixMilli(), answer)
-		if len(args) > 1 {
+		if slices.Contains(args, "close") {
 			client.CloseIdleConnections()
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/machine/definition"
 	"github.com/federator/federator/machine/mesh"
 	"github.com/federator/federator/machine/program"
+	"github.com/federator/federator/machine/rescue"
 )
 
 // ttlVariable tells the program which file renews its TTL check.
@@ -137,6 +138,10 @@ func (a *app) supervise(ctx context.Context, f *runFlags, args []string) (progra
 		return program.Exit{}, cannotStart(err)
 	}
 	ctx = context.WithoutCancel(ctx) // from here on, follow handles stop signals, and withdraws the endpoint first
+	if sidecar == nil {
+		s.rescuer = rescue.New(rescue.ProgramClients(p.Sockets), s.log)
+		defer inBackground(ctx, s.rescuer.Run)()
+	}
 	s.start(ctx)
 	err = f.follow(ctx, s, p, signals.C)
 	p.Close()

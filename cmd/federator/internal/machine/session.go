@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/machine/program"
 	"github.com/federator/federator/machine/registrar"
+	"github.com/federator/federator/machine/rescue"
 	"github.com/federator/federator/peering/machinetoken"
 )
 
@@ -66,6 +67,8 @@ type session struct {
 	callers                *callers.Monitor
 	registered             bool // an endpoint was registered at some time, so clients may need to move
 
+	// rescuer is nil unless the command has a program that connects without a sidecar.
+	rescuer *rescue.Rescuer
 	// crash is set before withdraw is called, if the program has failed.
 	crash string
 
@@ -193,7 +196,7 @@ func (s *session) register(ctx, checking context.Context) {
 			return
 		}
 	}
-	s.leases = lease.New(lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn, Refresh: s.machine.Refresh})
+	s.leases = lease.New(lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn, Refresh: s.machine.Refresh, Rescuer: s.rescuer})
 	s.callers = callers.NewMonitor(s.leases, s.log)
 	s.stopLeases = inBackground(ctx, func(ctx context.Context) {
 		defer inBackground(ctx, s.callers.Run)()

@@ -1,0 +1,58 @@
+package leases
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/machine/lease"
+	"github.com/federator/federator/machine/rescue"
+)
+
+// raiseAlarms tells the machines when the stranded endpoints change, until ctx ends. Each then asks for those that its program uses.
+func (k *Keeper) raiseAlarms(ctx context.Context, t *table) {
+	watch := k.Catalog.Watch()
+	defer watch.Close()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-watch.Changed():
+		}
+		if changes := watch.Take(); !changes.All && !changes.Conditions && !slices.ContainsFunc(changes.Services, k.hasStaleBackend) {
+			continue
+		}
+		began := time.Now()
+		stranded := rescue.Stranded(k.Catalog)
+		k.change(func(time.Time) {
+			if !maps.Equal(stranded, t.stranded) {
+				t.stranded = stranded
+				for c := range t.clients {
+					c.send(lease.Report{Alarm: true})
+				}
+			}
+		})
+		wait.For(ctx, 10*time.Since(began)) // while a region is lost, each round looks at all endpoints
+	}
+}
+
+// hasStaleBackend reports whether a probe can have found an endpoint of a service to be lost.
+func (k *Keeper) hasStaleBackend(name catalog.ServiceName) bool {
+	s := k.Catalog.Service(name)
+	return s != nil && slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return b.Stale })
+}
+
+// strandedOf answers [lease.Update.Dialed].
+func (t *table) strandedOf(dialed []netip.AddrPort) lease.Report {
+	states := map[netip.AddrPort]rescue.State{}
+	for _, address := range dialed[:min(len(dialed), lease.MaxDialed)] {
+		if state, isStranded := t.stranded[address]; isStranded {
+			states[address] = state
+		}
+	}
+	return lease.Report{Stranded: states}
+}
