@@ -179,10 +179,15 @@ func (n *node) kubeletArgs() []string {
 
 func (n *node) kubeProxyArgs() []string {
 	c := n.cluster
+	mode := "nftables"
+	if c.profile.IPTables {
+		mode = "iptables"
+	}
 	return []string{
 		c.world.programs[kubeProxy],
 		"--kubeconfig=" + c.authority.path(n.prefix+"kube-proxy.kubeconfig"),
-		"--proxy-mode=nftables",
+		"--proxy-mode=" + mode,
+		fmt.Sprint("--masquerade-all=", c.profile.MasqueradeAll),
 		"--hostname-override=" + n.name,
 		// Whoever asks gets the answer by the way that the question came: nothing is
 		// masqueraded but what would go back to itself.

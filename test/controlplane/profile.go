@@ -33,6 +33,8 @@ type Profile struct {
 	OtherProxies []proxyrules.Rule
 	// NodeAnnotations are KEY=VALUE pairs that the network plugin puts on every node.
 	NodeAnnotations []string
+	// IPTables runs kube-proxy in that mode, instead of nftables. With MasqueradeAll, servers see the node's address in place of a pod's.
+	IPTables, MasqueradeAll bool
 	// SecondNode adds a node, which gets half of the pods' addresses. Load balancers and faults use only the first.
 	SecondNode bool
 	// NodeGrace is how long after its last heartbeat a node and its pods stop being ready. The default is 20 s, and that of

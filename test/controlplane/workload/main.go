@@ -88,7 +88,7 @@ func handler(name string) http.Handler {
 	var unready atomic.Bool
 	mux := http.NewServeMux()
 	var requests atomic.Uint64
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
 		fmt.Fprint(w, name)
 	})

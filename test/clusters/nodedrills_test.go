@@ -1,0 +1,58 @@
+//go:build e2e && linux
+
+package clusters
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/federator/federator/test/support/must"
+)
+
+// proveDrills requires the nodes' daemons. Its drills have no load query and no test request.
+func (s *darkShop) proveDrills() {
+	const drill = "drill start --evacuate near --service dark/ledger --ramp 1s --hold 20s --return 1s --watch-after 5s --wait --context home"
+	s.open(s.near, "ledger", 1)
+	s.open(s.far, "ledger", 1)
+	s.apply(s.home, `{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {name: ledger},
+		spec: {service: ledger, regionOrder: [near, far], ramp: 0s}}`)
+	s.answered("ledger", map[string]string{"home": "near"})
+	url := "http://" + s.name("ledger") + "./"
+	follower := s.goCaller("follower", "5s", url)
+	keeper := s.goCaller("keeper", "keep", url)
+	follower.awaitAnswersOf(s.near)
+	keeper.awaitAnswersOf(s.near)
+	s.until(s.home, "top to list both callers", func(ctx context.Context) error {
+		out, err := s.federator(ctx, "top", "--connections", "--context", "home")
+		if err == nil && (!strings.Contains(out, "dark/keeper") || !strings.Contains(out, "dark/follower")) {
+			err = fmt.Errorf("found %s", out)
+		}
+		return err
+	})
+
+	began := time.Now()
+	if !s.hasGateways {
+		must.OK(s.T, s.home.real.Filter(fmt.Sprintf("ip daddr %s tcp dport 8080 drop", s.far.real.Pods())))
+		if out, err := s.commandLine(drill); err == nil || !strings.Contains(out, "cannot connect") {
+			s.Errorf("expected a drill that finds the firewall before it moves a call, found %v", err)
+		}
+		must.OK(s.T, s.home.real.Filter())
+	}
+	if out, err := s.commandLine(drill); err == nil || !strings.Contains(out, "verdict: failed") || !strings.Contains(out, "dark/keeper") {
+		s.Errorf("expected a failed drill that names the workload with a kept connection, found %v", err)
+	}
+	follower.awaitAnswersOf(s.near)
+	closing := time.Now()
+	s.succeeds("verdict: passed", drill+" --close-connections")
+	keeper.awaitAnswersOf(s.near)
+	s.Logf("the kept connection moved %s after the command began", keeper.firstAnswerOf(s.far, closing))
+	for _, p := range []podCaller{follower, keeper} {
+		failed, _ := p.failuresAfter(began)
+		s.Logf("%s: %d of %d calls failed during the drills", p.workload, failed, len(must.Get(p.endedAfter(s.Context(), began))))
+		if failed > 1 { // a call can meet the close of its connection
+			s.Fail()
+		}
+	}
+}

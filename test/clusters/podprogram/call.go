@@ -1,0 +1,53 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// call prints when each call began and ended, and its answer. It never retries. how is one of these:
+//
+//	a duration  20 calls a second, each on a new connection and with that timeout
+//	keep        Go's default client, which keeps its connection and has no timeout, with a pause of 0.1 s
+//	return      the same, but it keeps only a connection to the cluster near, so that each loss of that finds one
+func call(how, url string) error {
+	if timeout, err := time.ParseDuration(how); err == nil {
+		client := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+		for range time.Tick(50 * time.Millisecond) {
+			go post(client, url)
+		}
+	}
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		if answer := post(http.DefaultClient, url); how == "return" && !strings.Contains(answer, "-near-") {
+			http.DefaultClient.CloseIdleConnections()
+		}
+	}
+}
+
+// post uses a method that Go's client does not repeat.
+func post(client *http.Client, url string) string {
+	began := time.Now()
+	answer := "failed"
+	if response, err := client.Post(url, "text/plain", strings.NewReader("order")); err == nil {
+		if body, err := io.ReadAll(response.Body); err == nil && response.StatusCode == http.StatusOK {
+			answer = strings.TrimSpace(string(body))
+		}
+		response.Body.Close()
+	}
+	fmt.Println(began.UnixMilli(), time.Now().UnixMilli(), answer)
+	return answer
+}
+
+// flood keeps about 20,000 entries in its node's conntrack table, where an ended connection stays for two minutes.
+func flood(address string) error {
+	for range time.Tick(2 * time.Minute / 20_000) {
+		if conn, err := net.DialTimeout("tcp", address, time.Second); err == nil {
+			conn.Close()
+		}
+	}
+	return nil
+}
