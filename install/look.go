@@ -85,6 +85,9 @@ func Look(ctx context.Context, c *laptop.Cluster, purposes ...Purpose) Facts {
 			lookAtRoutes(ctx, c),
 			keeping.LookAtRequests(ctx, c),
 		}
+		if f.NodeDaemon {
+			f.features = append(f.features, lookAtNodeDaemons(ctx, c))
+		}
 		f.ingress.LookAtKinds(ctx, c)
 	}
 	if slices.ContainsFunc(purposes, func(p Purpose) bool { return p == ToAsk || p == ToRemoveIngress || p == ToUnlink }) {

@@ -25,6 +25,12 @@ import (
 // reconnectAfter is the pause between two streams.
 const reconnectAfter = time.Second
 
+// "federator check --context" looks for these messages in a daemon's log. The second is repeated every minute.
+const (
+	ConnectedMessage    = "connected to a replica"
+	DisconnectedMessage = "no replica is connected, so connections are neither moved nor rescued"
+)
+
 // Stream leads to a replica of the node's cluster, which knows the node's name.
 type Stream = grpc.BidiStreamingClient[nodespb.Report, nodespb.Instructions]
 
@@ -67,7 +73,7 @@ func Run(ctx context.Context, c Config) error {
 		err := d.follow(ctx, &running)
 		if ctx.Err() == nil && time.Since(warned) > time.Minute {
 			warned = time.Now()
-			c.Log.Warn("no replica is connected, so connections are neither moved nor rescued", "error", err)
+			c.Log.Warn(DisconnectedMessage, "error", err)
 		}
 		wait.For(ctx, reconnectAfter)
 	}
@@ -112,7 +118,7 @@ func (d *daemon) follow(ctx context.Context, running *sync.WaitGroup) error {
 			return err
 		}
 		if isFirst {
-			d.Log.Info("connected to a replica")
+			d.Log.Info(ConnectedMessage)
 		}
 		d.targets.follow(next)
 		for _, t := range next.Targets {

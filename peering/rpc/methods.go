@@ -110,6 +110,7 @@ var methods = map[string]need{
 	arrivalspb.Arrivals_Collect_FullMethodName:  replica,
 	nodespb.Nodes_Follow_FullMethodName:         sibling, // it is not served on the peer port
 	nodespb.Keepers_Try_FullMethodName:          replica,
+	nodespb.Keepers_ListNodes_FullMethodName:    sibling,
 	nodespb.Keepers_ListDeadPods_FullMethodName: replica,
 
 	connprobepb.Connections_Probe_FullMethodName: operator, // a viewer must not make replicas open connections

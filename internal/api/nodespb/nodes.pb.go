@@ -1144,6 +1144,165 @@ func (x *DeadPod) GetAddress() string {
 	return ""
 }
 
+type ListNodesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNodesRequest) Reset() {
+	*x = ListNodesRequest{}
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNodesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNodesRequest) ProtoMessage() {}
+
+func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
+func (*ListNodesRequest) Descriptor() ([]byte, []int) {
+	return file_federator_nodes_v1_nodes_proto_rawDescGZIP(), []int{15}
+}
+
+type NodeList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	All           []*Node                `protobuf:"bytes,1,rep,name=all,proto3" json:"all,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeList) Reset() {
+	*x = NodeList{}
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeList) ProtoMessage() {}
+
+func (x *NodeList) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeList.ProtoReflect.Descriptor instead.
+func (*NodeList) Descriptor() ([]byte, []int) {
+	return file_federator_nodes_v1_nodes_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *NodeList) GetAll() []*Node {
+	if x != nil {
+		return x.All
+	}
+	return nil
+}
+
+// Node is what one replica knows of a node's daemon.
+type Node struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Cluster string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Name    string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Whether the daemon has recently reported to this replica.
+	HasReport bool `protobuf:"varint,3,opt,name=has_report,json=hasReport,proto3" json:"has_report,omitempty"`
+	// Those of its latest Flows.
+	Problem       string `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
+	RescueProblem string `protobuf:"bytes,5,opt,name=rescue_problem,json=rescueProblem,proto3" json:"rescue_problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Node) Reset() {
+	*x = Node{}
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Node) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Node) ProtoMessage() {}
+
+func (x *Node) ProtoReflect() protoreflect.Message {
+	mi := &file_federator_nodes_v1_nodes_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Node.ProtoReflect.Descriptor instead.
+func (*Node) Descriptor() ([]byte, []int) {
+	return file_federator_nodes_v1_nodes_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Node) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Node) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Node) GetHasReport() bool {
+	if x != nil {
+		return x.HasReport
+	}
+	return false
+}
+
+func (x *Node) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *Node) GetRescueProblem() string {
+	if x != nil {
+		return x.RescueProblem
+	}
+	return ""
+}
+
 var File_federator_nodes_v1_nodes_proto protoreflect.FileDescriptor
 
 const file_federator_nodes_v1_nodes_proto_rawDesc = "" +
@@ -1222,7 +1381,17 @@ const file_federator_nodes_v1_nodes_proto_rawDesc = "" +
 	"\x03all\x18\x01 \x03(\v2\x1b.federator.nodes.v1.DeadPodR\x03all\"=\n" +
 	"\aDeadPod\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
-	"\aaddress\x18\x02 \x01(\tR\aaddress*\x8e\x01\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\"\x12\n" +
+	"\x10ListNodesRequest\"6\n" +
+	"\bNodeList\x12*\n" +
+	"\x03all\x18\x01 \x03(\v2\x18.federator.nodes.v1.NodeR\x03all\"\x94\x01\n" +
+	"\x04Node\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"has_report\x18\x03 \x01(\bR\thasReport\x12\x18\n" +
+	"\aproblem\x18\x04 \x01(\tR\aproblem\x12%\n" +
+	"\x0erescue_problem\x18\x05 \x01(\tR\rrescueProblem*\x8e\x01\n" +
 	"\vTargetState\x12\x1c\n" +
 	"\x18TARGET_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14TARGET_STATE_SERVING\x10\x01\x12\x15\n" +
@@ -1235,9 +1404,10 @@ const file_federator_nodes_v1_nodes_proto_rawDesc = "" +
 	"\x18ATTEMPT_RESULT_TIMED_OUT\x10\x02\x12\x1b\n" +
 	"\x17ATTEMPT_RESULT_REJECTED\x10\x032S\n" +
 	"\x05Nodes\x12J\n" +
-	"\x06Follow\x12\x1a.federator.nodes.v1.Report\x1a .federator.nodes.v1.Instructions(\x010\x012\xa8\x01\n" +
+	"\x06Follow\x12\x1a.federator.nodes.v1.Report\x1a .federator.nodes.v1.Instructions(\x010\x012\xf9\x01\n" +
 	"\aKeepers\x12U\n" +
-	"\fListDeadPods\x12'.federator.nodes.v1.ListDeadPodsRequest\x1a\x1c.federator.nodes.v1.DeadPods\x12F\n" +
+	"\fListDeadPods\x12'.federator.nodes.v1.ListDeadPodsRequest\x1a\x1c.federator.nodes.v1.DeadPods\x12O\n" +
+	"\tListNodes\x12$.federator.nodes.v1.ListNodesRequest\x1a\x1c.federator.nodes.v1.NodeList\x12F\n" +
 	"\x03Try\x12\x1e.federator.nodes.v1.TryRequest\x1a\x1f.federator.nodes.v1.TryResponseB5Z3github.com/federator/federator/internal/api/nodespbb\x06proto3"
 
 var (
@@ -1253,7 +1423,7 @@ func file_federator_nodes_v1_nodes_proto_rawDescGZIP() []byte {
 }
 
 var file_federator_nodes_v1_nodes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_federator_nodes_v1_nodes_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_federator_nodes_v1_nodes_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_federator_nodes_v1_nodes_proto_goTypes = []any{
 	(TargetState)(0),            // 0: federator.nodes.v1.TargetState
 	(AttemptResult)(0),          // 1: federator.nodes.v1.AttemptResult
@@ -1272,8 +1442,11 @@ var file_federator_nodes_v1_nodes_proto_goTypes = []any{
 	(*ListDeadPodsRequest)(nil), // 14: federator.nodes.v1.ListDeadPodsRequest
 	(*DeadPods)(nil),            // 15: federator.nodes.v1.DeadPods
 	(*DeadPod)(nil),             // 16: federator.nodes.v1.DeadPod
-	(*durationpb.Duration)(nil), // 17: google.protobuf.Duration
-	(*arrivalspb.Endpoint)(nil), // 18: federator.arrivals.v1.Endpoint
+	(*ListNodesRequest)(nil),    // 17: federator.nodes.v1.ListNodesRequest
+	(*NodeList)(nil),            // 18: federator.nodes.v1.NodeList
+	(*Node)(nil),                // 19: federator.nodes.v1.Node
+	(*durationpb.Duration)(nil), // 20: google.protobuf.Duration
+	(*arrivalspb.Endpoint)(nil), // 21: federator.arrivals.v1.Endpoint
 }
 var file_federator_nodes_v1_nodes_proto_depIdxs = []int32{
 	3,  // 0: federator.nodes.v1.Instructions.targets:type_name -> federator.nodes.v1.Target
@@ -1281,29 +1454,32 @@ var file_federator_nodes_v1_nodes_proto_depIdxs = []int32{
 	7,  // 2: federator.nodes.v1.Instructions.attempts:type_name -> federator.nodes.v1.Attempt
 	0,  // 3: federator.nodes.v1.Target.state:type_name -> federator.nodes.v1.TargetState
 	5,  // 4: federator.nodes.v1.Servers.all:type_name -> federator.nodes.v1.Server
-	17, // 5: federator.nodes.v1.Servers.ttl:type_name -> google.protobuf.Duration
+	20, // 5: federator.nodes.v1.Servers.ttl:type_name -> google.protobuf.Duration
 	6,  // 6: federator.nodes.v1.Server.ports:type_name -> federator.nodes.v1.Port
 	1,  // 7: federator.nodes.v1.Attempt.result:type_name -> federator.nodes.v1.AttemptResult
-	18, // 8: federator.nodes.v1.Report.endpoints:type_name -> federator.arrivals.v1.Endpoint
+	21, // 8: federator.nodes.v1.Report.endpoints:type_name -> federator.arrivals.v1.Endpoint
 	9,  // 9: federator.nodes.v1.Report.flows:type_name -> federator.nodes.v1.Flows
 	7,  // 10: federator.nodes.v1.Report.attempts:type_name -> federator.nodes.v1.Attempt
 	10, // 11: federator.nodes.v1.Flows.all:type_name -> federator.nodes.v1.Flow
-	17, // 12: federator.nodes.v1.Flow.since_new:type_name -> google.protobuf.Duration
-	17, // 13: federator.nodes.v1.Flow.since_accepted:type_name -> google.protobuf.Duration
+	20, // 12: federator.nodes.v1.Flow.since_new:type_name -> google.protobuf.Duration
+	20, // 13: federator.nodes.v1.Flow.since_accepted:type_name -> google.protobuf.Duration
 	13, // 14: federator.nodes.v1.TryResponse.failures:type_name -> federator.nodes.v1.Failure
 	1,  // 15: federator.nodes.v1.Failure.result:type_name -> federator.nodes.v1.AttemptResult
 	16, // 16: federator.nodes.v1.DeadPods.all:type_name -> federator.nodes.v1.DeadPod
-	8,  // 17: federator.nodes.v1.Nodes.Follow:input_type -> federator.nodes.v1.Report
-	14, // 18: federator.nodes.v1.Keepers.ListDeadPods:input_type -> federator.nodes.v1.ListDeadPodsRequest
-	11, // 19: federator.nodes.v1.Keepers.Try:input_type -> federator.nodes.v1.TryRequest
-	2,  // 20: federator.nodes.v1.Nodes.Follow:output_type -> federator.nodes.v1.Instructions
-	15, // 21: federator.nodes.v1.Keepers.ListDeadPods:output_type -> federator.nodes.v1.DeadPods
-	12, // 22: federator.nodes.v1.Keepers.Try:output_type -> federator.nodes.v1.TryResponse
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	19, // 17: federator.nodes.v1.NodeList.all:type_name -> federator.nodes.v1.Node
+	8,  // 18: federator.nodes.v1.Nodes.Follow:input_type -> federator.nodes.v1.Report
+	14, // 19: federator.nodes.v1.Keepers.ListDeadPods:input_type -> federator.nodes.v1.ListDeadPodsRequest
+	17, // 20: federator.nodes.v1.Keepers.ListNodes:input_type -> federator.nodes.v1.ListNodesRequest
+	11, // 21: federator.nodes.v1.Keepers.Try:input_type -> federator.nodes.v1.TryRequest
+	2,  // 22: federator.nodes.v1.Nodes.Follow:output_type -> federator.nodes.v1.Instructions
+	15, // 23: federator.nodes.v1.Keepers.ListDeadPods:output_type -> federator.nodes.v1.DeadPods
+	18, // 24: federator.nodes.v1.Keepers.ListNodes:output_type -> federator.nodes.v1.NodeList
+	12, // 25: federator.nodes.v1.Keepers.Try:output_type -> federator.nodes.v1.TryResponse
+	22, // [22:26] is the sub-list for method output_type
+	18, // [18:22] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_federator_nodes_v1_nodes_proto_init() }
@@ -1317,7 +1493,7 @@ func file_federator_nodes_v1_nodes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_federator_nodes_v1_nodes_proto_rawDesc), len(file_federator_nodes_v1_nodes_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -120,6 +120,7 @@ var Nodes_ServiceDesc = grpc.ServiceDesc{
 
 const (
 	Keepers_ListDeadPods_FullMethodName = "/federator.nodes.v1.Keepers/ListDeadPods"
+	Keepers_ListNodes_FullMethodName    = "/federator.nodes.v1.Keepers/ListNodes"
 	Keepers_Try_FullMethodName          = "/federator.nodes.v1.Keepers/Try"
 )
 
@@ -131,6 +132,8 @@ const (
 type KeepersClient interface {
 	// ListDeadPods returns the exported pods whose node is dead.
 	ListDeadPods(ctx context.Context, in *ListDeadPodsRequest, opts ...grpc.CallOption) (*DeadPods, error)
+	// ListNodes returns the nodes of the replica's cluster, or none if no daemon reports to it.
+	ListNodes(ctx context.Context, in *ListNodesRequest, opts ...grpc.CallOption) (*NodeList, error)
 	// Try lets pods connect to the servers to which a drill or an evacuation would send them.
 	Try(ctx context.Context, in *TryRequest, opts ...grpc.CallOption) (*TryResponse, error)
 }
@@ -147,6 +150,16 @@ func (c *keepersClient) ListDeadPods(ctx context.Context, in *ListDeadPodsReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DeadPods)
 	err := c.cc.Invoke(ctx, Keepers_ListDeadPods_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *keepersClient) ListNodes(ctx context.Context, in *ListNodesRequest, opts ...grpc.CallOption) (*NodeList, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(NodeList)
+	err := c.cc.Invoke(ctx, Keepers_ListNodes_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -171,6 +184,8 @@ func (c *keepersClient) Try(ctx context.Context, in *TryRequest, opts ...grpc.Ca
 type KeepersServer interface {
 	// ListDeadPods returns the exported pods whose node is dead.
 	ListDeadPods(context.Context, *ListDeadPodsRequest) (*DeadPods, error)
+	// ListNodes returns the nodes of the replica's cluster, or none if no daemon reports to it.
+	ListNodes(context.Context, *ListNodesRequest) (*NodeList, error)
 	// Try lets pods connect to the servers to which a drill or an evacuation would send them.
 	Try(context.Context, *TryRequest) (*TryResponse, error)
 	mustEmbedUnimplementedKeepersServer()
@@ -185,6 +200,9 @@ type UnimplementedKeepersServer struct{}
 
 func (UnimplementedKeepersServer) ListDeadPods(context.Context, *ListDeadPodsRequest) (*DeadPods, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListDeadPods not implemented")
+}
+func (UnimplementedKeepersServer) ListNodes(context.Context, *ListNodesRequest) (*NodeList, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListNodes not implemented")
 }
 func (UnimplementedKeepersServer) Try(context.Context, *TryRequest) (*TryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Try not implemented")
@@ -228,6 +246,24 @@ func _Keepers_ListDeadPods_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Keepers_ListNodes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListNodesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeepersServer).ListNodes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Keepers_ListNodes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeepersServer).ListNodes(ctx, req.(*ListNodesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Keepers_Try_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(TryRequest)
 	if err := dec(in); err != nil {
@@ -256,6 +292,10 @@ var Keepers_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListDeadPods",
 			Handler:    _Keepers_ListDeadPods_Handler,
+		},
+		{
+			MethodName: "ListNodes",
+			Handler:    _Keepers_ListNodes_Handler,
 		},
 		{
 			MethodName: "Try",
