@@ -25,6 +25,7 @@ import (
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/kube/deadnodes"
+	"github.com/federator/federator/kube/imports"
 	"github.com/federator/federator/mesh/eastwest"
 	"github.com/federator/federator/node/keeper"
 	"github.com/federator/federator/replica/kubecluster"
@@ -155,8 +156,13 @@ func (r *featureParts) openKubernetes() (err error) {
 		PathsKnown: r.gateways.Settled, FoundationFile: r.dir.FoundationFile(), Log: r.log, Metrics: r.metrics,
 		DeadNodes: deadnodes.New(r.cfg.DefaultCheckNetworks, probe.NewChecker().Once, r.log),
 	})
+	if err != nil {
+		return err
+	}
 	r.arrivals.Unexported = r.kube.Unexported
-	return err
+	r.closeWatch.Forewarn = r.kube.Writer.Nudge
+	r.closeWatch.Lead = imports.NudgeLead
+	return nil
 }
 
 // openNodes builds the counterpart of the daemons on the nodes of the local Kubernetes cluster.

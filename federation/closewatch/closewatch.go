@@ -42,7 +42,10 @@ type Watcher struct {
 	Probe func(ctx context.Context, region string, t probe.Target) error
 	// HasSubscribers reports whether clients get endpoints without asking each time, as kube-proxy and Envoy do.
 	HasSubscribers func() bool
-	Log            *slog.Logger
+	// Forewarn, if set, is called with some services in use when a further silence of Lead would detour them. It must not block.
+	Forewarn func([]catalog.ServiceName)
+	Lead     time.Duration
+	Log      *slog.Logger
 
 	started chan struct{} // signals that a region wants to be watched
 	watched atomic.Int32  // the number of regions that are

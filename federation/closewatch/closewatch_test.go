@@ -46,6 +46,8 @@ type network struct {
 	beats int
 	// refusals counts the calls of Refused.
 	refusals int
+	// forewarned has the times of the calls of Forewarn.
+	forewarned []time.Time
 	// stall is how long the next call of Beat takes.
 	stall atomic.Int64
 }
@@ -129,6 +131,12 @@ func watchEast(t *testing.T, before faults, subscribers bool) *network {
 	}
 	n.Heartbeats, n.Probe, n.Log = n, n.probe, slog.New(slog.DiscardHandler)
 	n.HasSubscribers = func() bool { return subscribers }
+	n.Lead = 850 * time.Millisecond
+	n.Forewarn = func([]catalog.ServiceName) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.forewarned = append(n.forewarned, time.Now())
+	}
 	go func() { _ = n.Run(t.Context()) }()
 	if !subscribers {
 		n.Region("east").Use(web)
@@ -363,6 +371,27 @@ func TestWatchEndsWhenTheRegionIsNoLongerUsed(t *testing.T) {
 		n.Region("east").Use(web)
 		if got, want := []int{inUse, idle, beatsInASecond()}, []int{20, 0, 20}; !slices.Equal(got, want) {
 			t.Errorf("got %v heartbeats a second in use, idle, and in use again, want %v", got, want)
+		}
+	})
+}
+
+func TestOneForewarningPrecedesADetour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := watchEast(t, faults{}, true)
+		n.set(faults{replicasSilent: true}) // its endpoints answer, so no detour is near
+		time.Sleep(3 * time.Second)
+		n.set(faults{})
+		time.Sleep(time.Second)
+		n.set(faults{replicasSilent: true, endpointsSilent: true})
+		for n.destination(web) != "south" {
+			time.Sleep(time.Millisecond)
+		}
+		detour := time.Now()
+		time.Sleep(3 * time.Second)
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if len(n.forewarned) != 1 || (detour.Sub(n.forewarned[0])-n.Lead).Abs() > 5*time.Millisecond {
+			t.Errorf("expected one call %s before %s, found %v", n.Lead, detour, n.forewarned)
 		}
 	})
 }

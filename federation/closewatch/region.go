@@ -87,6 +87,8 @@ type watch struct {
 	silence verdict.Watch
 	probes  probes
 	detour  detour
+	// hasForewarned is true once [Watcher.Forewarn] has been called in this doubt.
+	hasForewarned bool
 	// advanced is the running time up to which silence has counted.
 	advanced time.Duration
 	// These are the times of the latest event of each kind.
@@ -242,7 +244,23 @@ func (w *watch) act(ctx context.Context) time.Duration {
 	} else {
 		w.enter(w.silence.Stage(len(w.probes.targets) > 0))
 	}
-	return w.silence.UntilChange(sampleEvery)
+	return min(w.silence.UntilChange(sampleEvery), w.forewarn())
+}
+
+// forewarn calls [Watcher.Forewarn] if that is due, and returns the time until it may be.
+func (w *watch) forewarn() time.Duration {
+	mayDetour := w.doubt.Load() != nil && !w.detour.Around && len(w.probes.targets) > 0
+	early := w.silence.UntilDetour() - w.watcher.Lead
+	switch {
+	case !mayDetour:
+		w.hasForewarned = false
+	case early > 0:
+		return early
+	case !w.hasForewarned && w.watcher.Forewarn != nil:
+		w.hasForewarned = true
+		w.watcher.Forewarn(w.probes.services())
+	}
+	return sampleEvery
 }
 
 // hasVerdict reports whether package reachability has taken over. The state ControlPlaneLost may be older than this silence, or come

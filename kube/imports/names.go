@@ -21,6 +21,8 @@ const (
 	// AnnotationShares of a ServiceImport holds the wanted and achieved shares of
 	// its localities: a JSON list of [Share].
 	AnnotationShares = "federator.dev/shares"
+	// AnnotationNudged of a slice holds the time of the last [Writer.Nudge] that changed it.
+	AnnotationNudged = "federator.dev/nudged"
 	// AnnotationCarried of a ServiceImport records which exported labels, annotations and
 	// traffic policies were written to it.
 	AnnotationCarried = "federator.dev/carried"

@@ -38,6 +38,7 @@ func newTerm(c follow.Catalog) *term {
 		follower: follow.New(c, locality.Equivalent),
 		queue:    newQueue(), planners: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		throttle: writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}, gone: map[catalog.ServiceName]time.Time{},
+		nudges: make(chan []catalog.ServiceName, 1),
 	}
 }
 
@@ -65,6 +66,7 @@ func (w *Writer) lead(ctx context.Context) {
 		})
 	}
 	group.Go(func() error { return w.follow(ctx, t, watch) })
+	group.Go(func() error { return w.writeNudges(ctx, t) })
 	_ = group.Wait() // the only possible error is that of the context
 }
 

@@ -104,6 +104,7 @@ type term struct {
 	planners chan struct{}
 	follower *follow.Follower
 	throttle writeThrottle
+	nudges   chan []catalog.ServiceName
 
 	mu sync.Mutex
 	// gone records since when each service has had objects without a ServiceImport.

@@ -3,6 +3,7 @@ package imports
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -414,4 +415,22 @@ func gauges(t testing.TB, r *replica) map[string]float64 {
 		}
 	}
 	return out
+}
+
+func TestANudgeChangesOneSliceAndNoEndpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api, fed := newAPIServer(t), newFakeFederation()
+		fed.export(t, backend("west-1@us-west/a", healthy(2)))
+		writer := api.start(t, "replica-0", fed.Catalog)
+		defer writer.stop()
+		advance(5 * time.Second)
+		before := api.slices(t)[0]
+		api.clearWrites()
+		writer.Nudge([]catalog.ServiceName{{Namespace: "shop", Name: "unknown"}, checkout})
+		advance(5 * time.Second)
+		after := api.slices(t)[0]
+		if got := api.written(); len(got) != 1 || after.Annotations[AnnotationNudged] == "" || !reflect.DeepEqual(before.Endpoints, after.Endpoints) {
+			t.Errorf("expected one write of an annotation, found %v and %+v", got, after)
+		}
+	})
 }

@@ -147,6 +147,9 @@ func (w *Watch) IsOverdue() bool { return w.silence >= handOver }
 // IsFlapping reports whether the path keeps failing.
 func (w *Watch) IsFlapping() bool { return w.outages >= flapLimit }
 
+// UntilDetour returns how much more silence begins a detour.
+func (w *Watch) UntilDetour() time.Duration { return w.detourFrom() - w.silence }
+
 // NeedsProbes reports whether the endpoints should be probed now.
 func (w *Watch) NeedsProbes() bool { return w.suspected || w.silence >= w.probesFrom() }
 
