@@ -19,20 +19,25 @@ func (r *Result) Against(place string) []string {
 	if r == nil {
 		return nil
 	}
-	return r.describe(place, Fate.IsAgainst)
+	// A server sees a masqueraded pod only as its node, so the pods that keep a connection there are named with it.
+	stays := map[string]bool{}
+	for _, e := range r.Entries {
+		stays[e.Service] = stays[e.Service] || e.Fate == Stayed
+	}
+	return r.describe(place, func(e Entry) bool { return e.Fate.IsAgainst() || e.Source == Pod && e.Fate == Open && stays[e.Service] })
 }
 
 // Missing returns why a drill of a place proves less than it should, one sentence each.
 func (r *Result) Missing(place string) []string {
-	callers := r.describe(place, func(f Fate) bool { return !f.IsAgainst() && f != Arrived })
+	callers := r.describe(place, func(e Entry) bool { return !e.Fate.IsAgainst() && e.Fate != Arrived })
 	return append(brief.Most(lists.Map(r.Limits, Limit.String), 10), callers...)
 }
 
-// describe returns the first callers with some fates, and the advice for all of them.
-func (r *Result) describe(place string, selects func(Fate) bool) []string {
+// describe returns the first of some callers, and the advice for all of them.
+func (r *Result) describe(place string, selects func(Entry) bool) []string {
 	var found, advice []string
 	for _, e := range r.Entries {
-		if selects(e.Fate) {
+		if selects(e) {
 			found = append(found, e.Describe(place))
 			advice = lists.AppendNew(advice, e.advice())
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -350,5 +351,13 @@ func TestTrafficIsZeroOnlyIfASourceSeesAllCallers(t *testing.T) {
 		if got.KnowsRequests != c.isKnown || (got.Limit == nil) != c.isKnown || len(got.Calls) != c.calling || len(got.Missing) != c.missing {
 			t.Errorf("%s: found %+v", name, got)
 		}
+	}
+}
+
+func TestAMasqueradedPodThatStaysIsNamed(t *testing.T) {
+	keeps := pod("west", longAgo, always, &arrivalspb.Client{Open: 1, HasSucceeded: true})
+	against := with(machines("west", "east"), node(always), inWest(nodeAddress, always), keeps).watch(hold).Result().Against("west")
+	if !strings.Contains(strings.Join(against, "\n"), "pod shop/job-1 of shop/job") {
+		t.Errorf("expected the pod and its workload, found %q", against)
 	}
 }

@@ -60,6 +60,7 @@ has failed or has proven nothing, and 1 if it was refused, stopped or interrupte
 			if err != nil {
 				return usage.Wrap(err)
 			}
+			obstacles := a.findObstacles(cmd.Context(), spec) // afterwards, the plan would overlap with the drill itself
 			var started *pb.DrillInfo
 			if err := a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) (err error) {
 				started, err = agent.StartDrill(ctx, &pb.StartDrillRequest{Spec: spec})
@@ -67,7 +68,9 @@ has failed or has proven nothing, and 1 if it was refused, stopped or interrupte
 			}); err != nil {
 				return err
 			}
-			a.warnIfItCannotPass(cmd.Context(), spec)
+			for _, text := range obstacles {
+				a.Progress("warning: the drill cannot pass: " + text)
+			}
 			return a.reportStart(cmd.Context(), started, wait)
 		},
 	}
@@ -154,16 +157,14 @@ func (f *startFlags) callBudget(cmd *cobra.Command) (budget catalog.CallBudget, 
 	return budget, nil
 }
 
-// warnIfItCannotPass tells the operator at the start what the verdict would tell at the end. Without a plan it says nothing.
-func (a *app) warnIfItCannotPass(ctx context.Context, spec []byte) {
+// findObstacles returns at the start what the verdict would tell at the end. Without a plan it returns nothing.
+func (a *app) findObstacles(ctx context.Context, spec []byte) []string {
 	var plan drill.Plan
 	_ = a.Call(ctx, func(ctx context.Context, agent pb.OperatorClient) error {
 		r, err := agent.PlanDrill(ctx, &pb.PlanDrillRequest{Spec: spec})
 		return cmp.Or(err, json.Unmarshal(r.GetPlan(), &plan))
 	})
-	for _, text := range plan.Untested {
-		a.Progress("warning: the drill cannot pass: " + text)
-	}
+	return plan.Untested
 }
 
 // reportStart prints that a drill has started. With wait, it shows progress until the drill ends.
