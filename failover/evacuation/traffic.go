@@ -42,6 +42,7 @@ func describeTraffic(e *pb.EvacuationInfo, look *ledger.Look, services []*catalo
 	var requests, open float64
 	knowsRequests, knowsOpen := true, true
 	var unmeasured ledger.Result
+	var unwatched []string
 	for _, s := range services {
 		if !scope.Concerns(s.Name) {
 			continue
@@ -53,6 +54,9 @@ func describeTraffic(e *pb.EvacuationInfo, look *ledger.Look, services []*catalo
 		knowsOpen = knowsOpen && t.KnowsOpen
 		if t.Limit != nil {
 			unmeasured.Add(s.Name, *t.Limit)
+		}
+		if t.IsUnwatched {
+			unwatched = append(unwatched, s.Name.String())
 		}
 		for _, c := range t.Clients {
 			e.StillCalling = append(e.StillCalling, fmt.Sprintf("%s still uses %s in %s", c.Who(), s.Name, scope.Region))
@@ -82,6 +86,10 @@ func describeTraffic(e *pb.EvacuationInfo, look *ledger.Look, services []*catalo
 	slices.Sort(e.StillCalling)
 	e.StillCalling = brief.Most(e.StillCalling, maxNamed)
 	e.Advice = slices.DeleteFunc(e.Advice, func(text string) bool { return text == "" })
+	if e.CloseConnections && len(unwatched) > 0 {
+		e.Advice = append(e.Advice, "nothing closes the connections to some servers of "+brief.List(unwatched, 5)+
+			"; that needs the command run or register on a machine, or install --node-daemon for pods, and no sidecar")
+	}
 	e.Unmeasured = unmeasured.Missing("")
 }
 

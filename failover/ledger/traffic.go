@@ -15,6 +15,8 @@ type Traffic struct {
 	Requests, Open           float64
 	KnowsRequests, KnowsOpen bool
 	Limit                    *Limit
+	// IsUnwatched is true if neither a machine nor a node sees the connections of some endpoint, so that nothing can close them.
+	IsUnwatched bool
 	// Calls are the callers that machines see calling or connected, and Clients those that report calls themselves, or whose nodes do.
 	Calls   []arrivals.Call
 	Clients []Entry
@@ -45,6 +47,7 @@ func (l *Look) Traffic(s *catalog.Service, scope catalog.Scope) (t Traffic) {
 	var connections float64
 	for _, in := range a.Inside {
 		connections += float64(in.Report.GetOpen())
+		t.IsUnwatched = t.IsUnwatched || in.Report == nil && !in.IsDown
 	}
 	t.Open = max(t.Open, connections)
 	t.Calls = slices.DeleteFunc(Calls(a.Inside), func(c arrivals.Call) bool { return !c.IsActive() && c.Open == 0 })

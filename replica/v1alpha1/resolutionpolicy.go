@@ -133,7 +133,7 @@ type ResolutionPolicySpec struct {
 	// +optional
 	TestRequest *TestRequest `json:"testRequest,omitempty"`
 	// CloseConnections makes machines close the kept connections of an endpoint that is evacuated, drilled or in maintenance.
-	// It has no effect on pods.
+	// Pods need the node daemon.
 	// +optional
 	CloseConnections *bool `json:"closeConnections,omitempty"`
 	// IgnoreCallers are networks, such as 10.0.9.0/24, whose connections machines neither report nor close. It is for

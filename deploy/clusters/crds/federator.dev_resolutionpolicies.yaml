@@ -132,7 +132,7 @@ spec:
               closeConnections:
                 description: |-
                   CloseConnections makes machines close the kept connections of an endpoint that is evacuated, drilled or in maintenance.
-                  It has no effect on pods.
+                  Pods need the node daemon.
                 type: boolean
               failback:
                 description: Failback delays the return of traffic to a locality that

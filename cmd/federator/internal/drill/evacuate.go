@@ -28,7 +28,7 @@ import (
 // planTimeout is how long an evacuation waits for its plan. It is enough for the longest test request.
 const planTimeout = 7 * time.Second
 
-const closeConnectionsUsage = "make machines close kept connections between two calls; that ends an open transaction"
+const closeConnectionsUsage = "make machines and node daemons close kept connections between two calls; that ends an open transaction"
 
 const closeAllAfterUsage = "like --close-connections, but this long after the ramp, close them even during a call"
 

@@ -42,7 +42,7 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 		}
 		for _, e := range all {
 			if e.GetCloseConnections() {
-				p.Line("machines close the kept connections of %s%s", evacuation.ScopeOf(e), closingDeadline(e))
+				p.Line("closing the kept connections of %s%s", evacuation.ScopeOf(e), closingDeadline(e))
 			}
 			showCallers(p, e)
 		}
@@ -111,7 +111,7 @@ func showStarted(p *output.Printer, e *pb.EvacuationInfo) {
 	}
 	warnOfRegions(p, e.GetNotFollowedBy())
 	if e.GetCloseConnections() {
-		p.Line("machines will close its kept connections%s", closingDeadline(e))
+		p.Line("kept connections will be closed only at servers under run or register, and at pods with the node daemon%s", closingDeadline(e))
 	}
 	noteWhatStays(p, scope)
 	p.Line("to see what still reaches it, run: federator evacuate")

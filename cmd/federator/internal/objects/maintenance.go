@@ -67,7 +67,7 @@ duration, repeat the command.`,
 	flags.StringVar(&spec.Reason, "reason", "", "why, for other operators and the audit log")
 	flags.DurationVar(&duration, "for", 0, "return the endpoints after this time (default: never)")
 	flags.BoolVar(&spec.CloseConnections, "close-connections", false,
-		"make machines close kept connections between two calls; that ends an open transaction")
+		"make machines and node daemons close kept connections between two calls; that ends an open transaction")
 	flags.DurationVar((*time.Duration)(&spec.CloseAllAfter), "close-all-after", 0,
 		"like --close-connections, but after this time, close them even during a call")
 	flags.BoolVar(&request.Force, "force", false, "take out even the last healthy endpoint of a service")
