@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -18,7 +19,7 @@ func (s *darkShop) proveDrills() {
 	s.open(s.far, "ledger", 1)
 	s.apply(s.home, `{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {name: ledger},
 		spec: {service: ledger, regionOrder: [near, far], ramp: 0s}}`)
-	s.answered("ledger", map[string]string{"home": "near"})
+	s.address(s.home, "ledger")
 	url := "http://" + s.name("ledger") + "./"
 	follower := s.goCaller("follower", "5s", url)
 	keeper := s.goCaller("keeper", "keep", url)
@@ -45,13 +46,16 @@ func (s *darkShop) proveDrills() {
 	}
 	follower.awaitAnswersOf(s.near)
 	closing := time.Now()
-	s.succeeds("verdict: passed", drill+" --close-connections")
+	if out := s.succeeds("verdict: passed", drill+" --close-connections"); strings.Contains(out, "cannot pass") {
+		s.Error("expected no warning before a drill that passes")
+	}
 	keeper.awaitAnswersOf(s.near)
 	s.Logf("the kept connection moved %s after the command began", keeper.firstAnswerOf(s.far, closing))
 	for _, p := range []podCaller{follower, keeper} {
-		failed, _ := p.failuresAfter(began)
-		s.Logf("%s: %d of %d calls failed during the drills", p.workload, failed, len(must.Get(p.endedAfter(s.Context(), began))))
-		if failed > 1 { // a call can meet the close of its connection
+		calls := must.Get(p.endedAfter(s.Context(), began))
+		failed := lists.Filter(calls, func(c printedCall) bool { return c.answer == "failed" })
+		s.Logf("%s: %d of %d calls failed during the drills: %v", p.workload, len(failed), len(calls), failed)
+		if len(failed) > 2 { // a call can meet the close of its connection, on the way there and back
 			s.Fail()
 		}
 	}

@@ -26,7 +26,7 @@ type podCaller struct {
 
 type printedCall struct {
 	began, ended time.Time
-	answer       string
+	answer, line string
 }
 
 // deployCaller runs a command in the image of podprogram. The pod sees some directories of this machine, for a language's runtime.
@@ -86,7 +86,7 @@ func (p podCaller) endedAfter(ctx context.Context, since time.Time) (calls []pri
 		var began, ended int64
 		var answer string
 		if _, err := fmt.Sscan(line, &began, &ended, &answer); err == nil && ended >= since.UnixMilli() {
-			calls = append(calls, printedCall{time.UnixMilli(began), time.UnixMilli(ended), answer})
+			calls = append(calls, printedCall{time.UnixMilli(began), time.UnixMilli(ended), answer, line})
 		}
 	}
 	return calls, err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -31,15 +32,24 @@ func call(how, url string) error {
 // post uses a method that Go's client does not repeat.
 func post(client *http.Client, url string) string {
 	began := time.Now()
-	answer := "failed"
-	if response, err := client.Post(url, "text/plain", strings.NewReader("order")); err == nil {
-		if body, err := io.ReadAll(response.Body); err == nil && response.StatusCode == http.StatusOK {
-			answer = strings.TrimSpace(string(body))
-		}
-		response.Body.Close()
+	answer, err := answerOf(client.Post(url, "text/plain", strings.NewReader("order")))
+	if err != nil {
+		answer = "failed " + err.Error()
 	}
 	fmt.Println(began.UnixMilli(), time.Now().UnixMilli(), answer)
 	return answer
+}
+
+func answerOf(response *http.Response, err error) (string, error) {
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return "", errors.New(response.Status)
+	}
+	body, err := io.ReadAll(response.Body)
+	return strings.TrimSpace(string(body)), err
 }
 
 // flood keeps about 20,000 entries in its node's conntrack table, where an ended connection stays for two minutes.
