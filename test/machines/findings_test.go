@@ -107,6 +107,6 @@ func TestCheckNamesWhatHasVanished(t *testing.T) {
 		bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.Certificate.Raw})
 		w.Must(os.WriteFile(filepath.Join(dir, svid.BundleFile), bundle, 0o644))
 		m.Envoy("stale", bootstrap)
-		awaitFinding(w, "west", "xds-root-untrusted", "sa/old")
+		awaitFinding(w, "west", "xds-root-untrusted", m.Address()) // it has never connected, so its identity is unknown
 	})
 }
