@@ -3,10 +3,8 @@
 package clusters
 
 import (
-	"context"
 	"flag"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -55,9 +53,7 @@ func openDarkShop(t *testing.T, options controlplane.Options) *darkShop {
 	s := &darkShop{shop: newShop(t, f, "dark"), home: f.clusters[0], near: f.clusters[1], far: f.clusters[2], hasGateways: options.SeparateNetworks}
 	s.clusterset = "http://" + s.name("checkout") + "./"
 	s.own = "http://checkout.dark.svc.cluster.local./"
-	program := filepath.Join(t.TempDir(), "podprogram")
-	must.OK(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
-	f.loadImage(t, controlplane.Image{Names: []string{programImage}, Program: program})
+	f.loadProgram(t)
 	flags := func(c *cluster) string {
 		if !s.hasGateways {
 			return " --replicas 1 --context " + c.name
@@ -88,7 +84,7 @@ func (s *darkShop) measureLosses() {
 	for _, c := range s.clusters {
 		s.succeeds("", "install --node-daemon --context "+c.name)
 	}
-	s.awaitNodes()
+	s.awaitDaemons(s.clusters...)
 	for name, recoveries := range s.loseRepeatedly("with the daemon", fresh, kept) {
 		if slices.Max(recoveries) > darkRegionLimit.Seconds() {
 			s.Errorf("%s has hung for more than %s", name, darkRegionLimit)
@@ -167,10 +163,12 @@ func spread(values []float64) string {
 	return fmt.Sprintf("%.3g (%.3g to %.3g)", sorted[len(sorted)/2], sorted[0], sorted[len(sorted)-1])
 }
 
-// awaitNodes waits until the daemons work.
-func (s *darkShop) awaitNodes() {
-	must.OK(s.T, s.each(s.Context(), func(ctx context.Context, c *cluster) error {
-		_, err := s.world.Kubectl(ctx, c.name, "rollout", "status", "-n", "kube-system", "daemonset/federator-node", "--timeout", "2m")
-		return err
-	}))
+// awaitDaemons waits until those of some clusters run, and check finds nothing wrong with them.
+func (s *shop) awaitDaemons(clusters ...*cluster) {
+	for _, c := range clusters {
+		must.Get(s.world.Kubectl(s.Context(), c.name, "rollout", "status", "-n", "kube-system", "daemonset/federator-node", "--timeout", "2m"))
+		if out, _ := s.commandLine("check --context " + c.name); strings.Contains(out, "node-daemon") || strings.Contains(out, "node-unwatched") {
+			s.Error("expected no problem of a node")
+		}
+	}
 }

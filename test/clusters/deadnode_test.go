@@ -74,6 +74,23 @@ func playDeadNode(t *testing.T, withOwner bool) {
 		s.answered("single", map[string]string{home.name: home.name})
 		measureDeadNode(s, home, second, withOwner)
 	}
+	if withOwner {
+		return
+	}
+
+	// With the nodes' daemon, a client without a timeout is freed from its connection.
+	s.loadProgram(t)
+	s.succeeds("", "install --context home --node-daemon")
+	s.awaitDaemons(home)
+	s.answered("single", map[string]string{home.name: home.name})
+	scheduleOn(first)
+	keeper := s.deployCaller(home, "keeper", []string{"/program", "call", "keep", "http://" + s.name("single") + "./"})
+	keeper.awaitAnswersOf(home)
+	must.OK(t, home.real.Disconnect(second))
+	died := time.Now()
+	keeper.awaitAnswersOf(abroad)
+	t.Logf("a kept connection moved %s after its node died", keeper.firstAnswerOf(abroad, died))
+	must.OK(t, home.real.Reconnect(second))
 }
 
 func measureDeadNode(s *shop, home *cluster, node string, withOwner bool) {

@@ -29,9 +29,7 @@ type movedApplication struct {
 
 func TestAnApplicationForIstioBehavesAlikeAfterItsConversion(t *testing.T) {
 	f := openClustersWithIngress(t)
-	program := filepath.Join(t.TempDir(), "podprogram")
-	must.OK(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
-	f.loadImage(t, controlplane.Image{Names: []string{programImage}, Program: program})
+	f.loadProgram(t)
 	converted := convertForTest(t, f)
 	var applications []movedApplication
 	for _, name := range []string{"us-west", "eu-central"} {

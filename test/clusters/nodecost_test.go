@@ -5,7 +5,6 @@ package clusters
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,9 +20,7 @@ func TestNodeDaemonAtRest(t *testing.T) {
 	f := ownWorld(t, controlplane.Options{Clusters: []string{"home"}})
 	home := f.clusters[0]
 	s := newShop(t, f, "rest")
-	program := filepath.Join(t.TempDir(), "podprogram")
-	must.OK(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
-	f.loadImage(t, controlplane.Image{Names: []string{programImage}, Program: program})
+	f.loadProgram(t)
 	s.succeeds("runs as region",
 		"install --context home --replicas 1 --node-daemon --trust-domain "+trustDomain+" --recovery-key-file "+f.dir+"/recovery.key")
 	spec := controlplane.WorkloadSpec()

@@ -51,10 +51,12 @@ func (s *darkShop) proveDrills() {
 	}
 	keeper.awaitAnswersOf(s.near)
 	s.Logf("the kept connection moved %s after the command began", keeper.firstAnswerOf(s.far, closing))
+	s.succeeds("", "install --node-daemon=false --context home")
+	keeper.awaitAnswersOf(s.near)
 	for _, p := range []podCaller{follower, keeper} {
 		calls := must.Get(p.endedAfter(s.Context(), began))
 		failed := lists.Filter(calls, func(c printedCall) bool { return c.answer == "failed" })
-		s.Logf("%s: %d of %d calls failed during the drills: %v", p.workload, len(failed), len(calls), failed)
+		s.Logf("%s: %d of %d calls failed during the drills and the removal of the daemon: %v", p.workload, len(failed), len(calls), failed)
 		if len(failed) > 2 { // a call can meet the close of its connection, on the way there and back
 			s.Fail()
 		}

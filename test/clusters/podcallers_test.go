@@ -8,14 +8,24 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/federator/federator/test/controlplane"
 	"github.com/federator/federator/test/support/must"
 )
+
+// loadProgram gives all nodes the image of podprogram.
+func (f *federation) loadProgram(t *testing.T) {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "podprogram")
+	must.OK(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
+	f.loadImage(t, controlplane.Image{Names: []string{programImage}, Program: program})
+}
 
 // podCaller is a Deployment whose pod prints each of its calls, as "podprogram call" does.
 type podCaller struct {

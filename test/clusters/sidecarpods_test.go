@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -38,9 +37,7 @@ type podSuite struct {
 }
 
 func sidecarsKeepWhatPodFieldsMean(t *testing.T, f *federation, c *cluster) {
-	program := filepath.Join(t.TempDir(), "podprogram")
-	must.OK(t, controlplane.BuildStatic(t.Context(), "podprogram", program))
-	f.loadImage(t, controlplane.Image{Names: []string{programImage}, Program: program})
+	f.loadProgram(t)
 	s := podSuite{space: c.injectedSpace(t, fmt.Sprint("pods-", time.Now().Unix())), f: f}
 	s.service("server")
 	s.pod("server", "", "containers: [{$app, args: [serve]}]")
