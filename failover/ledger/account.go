@@ -2,8 +2,11 @@ package ledger
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/drillrun/testrequests"
@@ -71,6 +74,7 @@ func (s Server) Flaw() *Limit {
 // Of returns the account of a service.
 func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
 	policy, _ := l.Conditions.Policy(s.Name)
+	ignored := policy.IgnoredNetworks()
 	a := Account{
 		Clients:       l.Clients(s.Name),
 		OnlyReporting: l.Conditions.RequiresMTLS(s),
@@ -85,7 +89,7 @@ func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
 		for e, health := range b.WithWithheld() {
 			server := Server{
 				Name:   b.Set.Cluster + "/" + e.ID,
-				Report: l.Endpoint(b, e.ID),
+				Report: withoutCallers(l.Endpoint(b, e.ID), ignored),
 				IsDown: !health.Available(),
 				IsPod:  cmp.Or(e.Origin, b.Set.Source) == "kube",
 			}
@@ -111,6 +115,23 @@ func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
 		a.TestLoad = testrequests.Rate * float64(len(l.Conditions.Regions()))
 	}
 	return a
+}
+
+// withoutCallers leaves out those in some networks. A machine learns of a new ignoreCallers only after its next report.
+func withoutCallers(report *arrivalspb.Endpoint, ignored []netip.Prefix) *arrivalspb.Endpoint {
+	if report == nil || len(ignored) == 0 {
+		return report
+	}
+	report = proto.CloneOf(report)
+	report.Callers = slices.DeleteFunc(report.Callers, func(c *arrivalspb.Caller) bool {
+		address, _ := netip.ParseAddr(c.Address) // an invalid one is in no network
+		isIgnored := slices.ContainsFunc(ignored, func(p netip.Prefix) bool { return p.Contains(address) })
+		if isIgnored {
+			report.Open -= min(c.Open, report.Open)
+		}
+		return isIgnored
+	})
+	return report
 }
 
 // hasAllInRegion reports whether a scope contains all endpoints that a service has in the scope's region.

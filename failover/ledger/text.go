@@ -163,7 +163,7 @@ func (l Limit) Clause() string {
 	case StandbyUnseen:
 		return "no server outside the scope reports its callers; start those with the command run or register too"
 	case NoCallers:
-		return "no caller was seen, so there is nothing to test; send traffic first"
+		return "no caller was seen, so there is nothing to test; send traffic first, which can take a minute to show"
 	case NoResult:
 		return "the load query did not give a result in each region, from before the drill until its end; see federator check"
 	case ZeroLoad:

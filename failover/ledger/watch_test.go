@@ -139,6 +139,7 @@ func pod(region string, from, until int, c *arrivalspb.Client) source {
 type drill struct {
 	sources        []source
 	mTLS, hasQuery bool
+	ignored        []string
 	// isUntested leaves out the test requests, and isRegion drills all services instead of web.
 	isUntested, isRegion bool
 }
@@ -158,6 +159,9 @@ func (d drill) world() (services []*catalog.Service, c *catalog.Conditions, scop
 	c = &catalog.Conditions{Reach: map[string]catalog.Reach{"west": catalog.Reachable, "east": catalog.Reachable}}
 	if d.hasQuery {
 		c.Policies = map[string]catalog.Policy{web.String(): {Capacity: &catalog.Capacity{Load: &catalog.LoadQuery{}}}}
+	}
+	if d.ignored != nil {
+		c.Policies = map[string]catalog.Policy{web.String(): {IgnoreCallers: d.ignored}}
 	}
 	scope = catalog.Scope{Region: "west", Service: web}
 	if d.isRegion {
@@ -227,6 +231,9 @@ func TestResult(t *testing.T) {
 		"its node falls silent": {podLeaves(node(20), pod("east", 2, 20, connects)), []Fate{Arrived}, []Code{NodeSilent}},
 		"a pod keeps its connection": {
 			with(both, node(always), inWest(podAddress, always), pod("west", longAgo, always, keeps)), []Fate{Stayed, Open}, nil},
+
+		"an ignored caller is still reported": {
+			drill{sources: follows(inWest("10.9.0.1", 0)).sources, ignored: []string{"10.9.0.0/24"}}, []Fate{Arrived}, nil},
 
 		"the caller follows":       {follows(), []Fate{Arrived}, nil},
 		"it caches for 30 s":       {with(both, inWest(plain, 30), inEast(plain, 31)), []Fate{Arrived}, nil},
