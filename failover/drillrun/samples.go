@@ -28,8 +28,8 @@ const (
 	minSampleTail, maxSampleTail = 5 * time.Second, 30 * time.Second
 	// samplesFor is how long a replica keeps the samples of an ended drill for the leader to collect.
 	samplesFor = 10 * time.Minute
-	// maxRecordings limits the drills that are sampled at once.
-	maxRecordings = 16
+	// maxRecordings limits the running drills that are sampled. The catalog limits the ended ones.
+	maxRecordings = 64
 )
 
 // sampleTail is how long samples go on after a drill.
@@ -193,11 +193,18 @@ func (s *sampler) sample(now time.Time, drills []catalog.DrillView) {
 // follow starts recording new drills, and forgets old ones. Before a drill, answers are counted only by
 // region, so the earlier buckets have no count for a narrower scope.
 func (s *sampler) follow(now time.Time, drills []catalog.DrillView) {
+	running := 0
+	for _, r := range s.drills {
+		if r.ended.IsZero() {
+			running++
+		}
+	}
 	for i := range drills {
 		v := &drills[i]
 		r := s.drills[v.ID]
 		switch {
-		case r == nil && v.State != catalog.DrillEnded && len(s.drills) < maxRecordings:
+		case r == nil && v.State != catalog.DrillEnded && running < maxRecordings:
+			running++
 			r = &recording{scope: v.Scope, named: s.dns.Named(v.Scope), countedUntil: now.Add(-requestsBefore)}
 			before := s.before
 			if r.byService() { // only its requests are known from before the drill

@@ -249,3 +249,17 @@ func TestSamplerCountsKeptNamesDuringADrill(t *testing.T) {
 		t.Errorf("got %+v, want an empty second before the drill, and then the kept names", b)
 	}
 }
+
+func TestEndedDrillsLeaveRoomForTheNext(t *testing.T) {
+	s := NewSampler(&fakeTally{}, nil, nil, loadreport.NewStore())
+	var drills []catalog.DrillView
+	for i := range maxRecordings + 1 {
+		drills = append(drills, catalog.DrillView{Drill: catalog.Drill{ID: fmt.Sprint("d", i)}})
+		s.follow(time.Now(), drills)
+		if s.drills[drills[i].ID] == nil {
+			t.Fatalf("drill %d is not sampled", i)
+		}
+		drills[i].State = catalog.DrillEnded
+		s.follow(time.Now(), drills)
+	}
+}
