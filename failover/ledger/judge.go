@@ -16,8 +16,8 @@ const (
 	// freshWithin is how long before the return a source may have reported for the last time.
 	freshWithin = 15 * time.Second
 	// arrivedBytes is the part of a steady caller's traffic that must arrive. Less does if only some servers admit it.
-	// If all of them have seen the caller, it is just less busy than it was.
-	arrivedBytes = 0.75
+	// If all of them have seen the caller, it may just be less busy than it was, down to leastBytes.
+	arrivedBytes, leastBytes = 0.75, 0.3
 	// queryDelay is how much longer than a query's range the hold must be, for caches and for the time between two queries.
 	queryDelay = 20 * time.Second
 	// holdAfterDeadline is how much of the hold must follow the deadline, so that the sources can report on it.
@@ -138,6 +138,10 @@ func (w *Watch) fate(s *service, key callerKey, c *caller, until time.Time, arri
 	isLate := c.inside.After(w.Deadline)
 	hasLeft := until.Sub(c.quietFrom) >= c.patience && c.inside.Before(w.Deadline.Add(arrivals.LongestCache))
 	isOverdue := c.overdue > 0 && seenUntil.Sub(wait.Latest(c.quietFrom, c.outside)) >= c.overdue
+	expected := leastBytes
+	if s.takers == 0 || c.takers < s.takers {
+		expected = arrivedBytes
+	}
 	switch {
 	case isUnanswered && !c.arrived && c.outside.Before(c.unansweredFrom):
 		return Vanished
@@ -149,7 +153,7 @@ func (w *Watch) fate(s *service, key callerKey, c *caller, until time.Time, arri
 		return Failing
 	case c.mayLeave && slices.ContainsFunc(c.workloads, func(name string) bool { return arrived[name] }):
 		return Arrived
-	case c.arrived && c.after >= 0 && c.after < arrivedBytes*c.before && (s.takers == 0 || c.takers < s.takers):
+	case c.arrived && c.after >= 0 && c.after < expected*c.before:
 		return Thinned
 	case c.arrived:
 		return Arrived

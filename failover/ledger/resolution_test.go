@@ -36,7 +36,7 @@ func (d drill) spread(hold int) *Result {
 	return w.Result()
 }
 
-func TestCallerIsThinnedOnlyIfAServerMissesIt(t *testing.T) {
+func TestWhenACallerIsThinned(t *testing.T) {
 	const plain = "10.3.0.100"
 	east := func(bytes float64) source {
 		return calling{address: plain, region: "east", from: 2, until: always, every: 1, bytes: bytes}.source
@@ -60,6 +60,7 @@ func TestCallerIsThinnedOnlyIfAServerMissesIt(t *testing.T) {
 		"one server rejects it":           {[]source{east(500), second()}, 60, Thinned, nil},
 		"it keeps to one server":          {[]source{east(1000), second()}, 60, Arrived, nil},
 		"it calls less by chance":         {[]source{east(300), second(east(300))}, 60, Arrived, nil},
+		"it gets no responses":            {[]source{east(70), second(east(70))}, 60, Thinned, nil},
 		"a short hold cannot tell":        {[]source{east(500), second()}, 12, Arrived, []Code{ShortHold}},
 		"unless all servers have seen it": {[]source{east(500), second(east(500))}, 12, Arrived, nil},
 	} {

@@ -76,12 +76,12 @@ func (c *closer) follow(o lease.Order, ttl time.Duration, now time.Time) {
 }
 
 // sendBack closes the connections that were opened since a time, once resolvers lead their clients home again.
-func (c *closer) sendBack(since time.Time, ttl time.Duration, now time.Time) {
-	*c = closer{orders: []timedShare{{now.Add(ttl), locality.Unit}}, openedFrom: since, openedUntil: now.Add(ttl)}
+func (c *closer) sendBack(since time.Time, ttl, allAfter time.Duration, now time.Time) {
+	*c = closer{orders: []timedShare{{now.Add(ttl), locality.Unit}}, openedFrom: since, openedUntil: now.Add(ttl), allAfter: allAfter, ordered: now}
 }
 
 func (c *closer) isReturning(now time.Time) bool {
-	return !c.openedFrom.IsZero() && now.Sub(c.openedUntil) < returnWithin
+	return !c.openedFrom.IsZero() && now.Sub(c.openedUntil) < c.allAfter+returnWithin
 }
 
 // plan queues the connections that are old enough. It is called after each list.

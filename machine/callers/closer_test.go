@@ -166,3 +166,30 @@ func TestLedgerDoesNotTakeAWithdrawalForAPause(t *testing.T) {
 		t.Errorf("the client's usual pause is %v, want none", got)
 	}
 }
+
+func TestABusyCallerOutlivesAnOldPause(t *testing.T) {
+	var r rhythm
+	now := time.Now()
+	r.note(now, time.Time{})
+	now = now.Add(time.Minute)
+	for end := now.Add(2 * time.Minute); now.Before(end); now = now.Add(250 * time.Millisecond) {
+		r.note(now, time.Time{})
+	}
+	if r.pause() != 0 {
+		t.Errorf("expected no pause after two busy minutes, found %s", r.pause())
+	}
+}
+
+func TestACallWhoseResponseIsDroppedIsNoCall(t *testing.T) {
+	for want, s := range []sockets.TCP{
+		{SegmentsReceived: 1, SegmentsSent: 4, Retransmissions: 3},
+		{SegmentsReceived: 1, SegmentsSent: 4, Retransmissions: 3, Acknowledged: 500},
+	} {
+		l := newLedger()
+		s.Remote = netip.MustParseAddrPort("10.0.0.1:40000")
+		l.end(s, time.Now())
+		if len(l.peers) != want {
+			t.Errorf("%+v: expected %d callers, found %d", s, want, len(l.peers))
+		}
+	}
+}

@@ -26,6 +26,8 @@ const (
 	rateWindow = 10 * time.Second
 	// farewellBytes is the most that a client sends to end an idle connection, such as a TLS alert. That is no call.
 	farewellBytes = 100
+	// forgetPauseAfter is the time without a pause after which the oldest one no longer counts.
+	forgetPauseAfter = 10 * time.Second
 	// sameMoment is how far apart two uses must be to have a pause between them.
 	sameMoment = 500 * time.Millisecond
 )
@@ -60,17 +62,26 @@ type peer struct {
 
 // rhythm has the last time of an event, and the latest pauses between the times.
 type rhythm struct {
-	last   time.Time
-	pauses [8]time.Duration
+	// shifted is when the latest pause was added.
+	last, shifted time.Time
+	pauses        [8]time.Duration
 }
 
 // note adds a time. A pause since before the end of a withdrawal does not count, because the caller has only followed that.
 func (r *rhythm) note(at, restored time.Time) {
-	if gap := at.Sub(r.last); gap > sameMoment && r.last.After(restored) {
-		copy(r.pauses[1:], r.pauses[:])
-		r.pauses[0] = gap
+	switch gap := at.Sub(r.last); {
+	case gap > sameMoment && r.last.After(restored):
+		r.add(gap, at)
+	case at.Sub(r.shifted) >= forgetPauseAfter: // or one outage would make a busy caller seem rare for good
+		r.add(0, at)
 	}
 	r.last = wait.Latest(r.last, at)
+}
+
+func (r *rhythm) add(pause time.Duration, at time.Time) {
+	copy(r.pauses[1:], r.pauses[:])
+	r.pauses[0] = pause
+	r.shifted = at
 }
 
 func (r *rhythm) pause() time.Duration { return slices.Max(r.pauses[:]) }
@@ -107,8 +118,10 @@ func (l *ledger) ignore(networks []netip.Prefix) {
 }
 
 // observe takes the current state of a connection. One on which the client has sent nothing is a port check, or not yet a call.
+// Nor is one whose response does not reach the client, as behind a link that drops large packets.
 func (l *ledger) observe(s sockets.TCP, now time.Time) {
-	if s.SegmentsReceived == 0 || ownconn.IsMarked(s.SegmentSize) || l.isIgnored(s.Remote.Addr()) {
+	isUnheard := s.SegmentsSent > 0 && s.Acknowledged == 0 && (s.Unsent > 0 || s.Retransmissions > 0)
+	if s.SegmentsReceived == 0 || isUnheard || ownconn.IsMarked(s.SegmentSize) || l.isIgnored(s.Remote.Addr()) {
 		return
 	}
 	c := l.connections[s.ID.Cookie()]

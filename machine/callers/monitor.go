@@ -352,6 +352,7 @@ func (m *Monitor) followOrders() {
 	defer m.mu.Unlock()
 	m.reported = time.Time{}
 	for _, w := range m.endpoints {
+		earlier := w.order
 		w.order = lease.Order{}
 		if i := slices.IndexFunc(orders, func(o lease.Order) bool { return o.Key == w.Key() }); i >= 0 {
 			w.order = orders[i]
@@ -366,7 +367,7 @@ func (m *Monitor) followOrders() {
 			w.tookOver = now
 		case !w.order.SendsBack && !w.tookOver.IsZero() && orders != nil:
 			if w.order.Close == 0 {
-				w.closer.sendBack(w.tookOver, ttl+ttlMargin, now)
+				w.closer.sendBack(w.tookOver, ttl+ttlMargin, earlier.SendsAllBackAfter, now)
 			}
 			w.tookOver = time.Time{}
 		}

@@ -305,3 +305,23 @@ func BenchmarkSample(b *testing.B) {
 		})
 	}
 }
+
+func TestAStandbySendsItsConnectionsBack(t *testing.T) {
+	t.Parallel()
+	s := newServer(t).start(lease.Order{Share: locality.Unit})
+	resident := s.dial(2, net.Dialer{})
+	must.OK(t, call(resident, "0"))
+	s.await("the earlier caller", func(e *arrivalspb.Endpoint) bool { return e.Open == 1 })
+	s.order(lease.Order{TakesOver: true, SendsBack: true, SendsAllBackAfter: time.Millisecond})
+	s.await("the order", func(e *arrivalspb.Endpoint) bool { return e.Withdrawn == nil })
+	time.Sleep(20 * time.Millisecond) // the kernel's clock has steps of up to 10 ms
+	busy := s.dial(3, net.Dialer{})
+	must.Get(fmt.Fprintln(busy, patience))
+	s.await("the moved caller", func(e *arrivalspb.Endpoint) bool { return e.Open == 2 })
+	s.order(lease.Order{})
+	must.OK(t, busy.SetDeadline(time.Now().Add(patience)))
+	if _, err := busy.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("expected an end of file even during a call, found %v", err)
+	}
+	must.OK(t, call(resident, "0"))
+}

@@ -24,6 +24,8 @@ type Order struct {
 	// SendsBack is true while it takes traffic whose kept connections were closed elsewhere. When that ends, the machine closes the
 	// connections that it has got meanwhile, or they would stay here for ever.
 	SendsBack bool `json:"sendsBack,omitempty"`
+	// SendsAllBackAfter is then like CloseAllAfter.
+	SendsAllBackAfter time.Duration `json:"sendsAllBackAfter,omitempty"`
 	// Ignored are the networks whose connections are neither reported nor closed.
 	Ignored []netip.Prefix `json:"ignored,omitempty"`
 }

@@ -108,6 +108,7 @@ func (o *Orders) ofZone(s *catalog.Service, zone string) (order lease.Order) {
 		default:
 			order.TakesOver = true
 			order.SendsBack = order.SendsBack || closes
+			order.SendsAllBackAfter = max(order.SendsAllBackAfter, time.Duration(allAfter))
 		}
 	}
 	for region, e := range o.cond.Evacuations {

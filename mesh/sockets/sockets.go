@@ -77,6 +77,8 @@ type TCP struct {
 	SegmentsReceived uint32
 	// Acknowledged is the bytes that its peer has acknowledged.
 	Acknowledged uint64
+	// SegmentsSent counts those with data, and Retransmissions all that were sent again.
+	SegmentsSent, Retransmissions uint32
 	// SinceSent and SinceReceived are the times since the last data, or since the handshake.
 	SinceSent, SinceReceived time.Duration
 	// AcksSent counts the segments without data that it has sent, and AckDelay is how long it may hold one back.

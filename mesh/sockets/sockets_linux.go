@@ -20,6 +20,7 @@ const (
 	// These are offsets in struct tcp_info.
 	ackTimeout, sendMSS                          = 12, 16
 	lastDataSent, lastDataReceived               = 44, 52
+	totalRetransmissions                         = 100
 	bytesAcked, bytesReceived                    = 120, 128
 	segmentsOut, dataSegmentsIn, dataSegmentsOut = 136, 152, 156
 
@@ -130,7 +131,9 @@ func (s *TCP) parseInfo(info []byte) error {
 	s.SegmentsReceived = native.Uint32(info[dataSegmentsIn:])
 	s.SinceSent = time.Duration(native.Uint32(info[lastDataSent:])) * time.Millisecond
 	s.SinceReceived = time.Duration(native.Uint32(info[lastDataReceived:])) * time.Millisecond
-	s.AcksSent = native.Uint32(info[segmentsOut:]) - native.Uint32(info[dataSegmentsOut:])
+	s.SegmentsSent = native.Uint32(info[dataSegmentsOut:])
+	s.Retransmissions = native.Uint32(info[totalRetransmissions:])
+	s.AcksSent = native.Uint32(info[segmentsOut:]) - s.SegmentsSent
 	s.AckDelay = time.Duration(native.Uint32(info[ackTimeout:])) * time.Microsecond
 	s.SegmentSize = native.Uint32(info[sendMSS:])
 	return nil
