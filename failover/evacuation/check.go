@@ -74,7 +74,7 @@ func examine(facts *feature.Facts, e *pb.EvacuationInfo, returning time.Duration
 		subject += ", Evacuation " + object
 		active.Action = fmt.Sprintf("the evacuation ends automatically; to stop it now, delete the Evacuation %s in cluster %s", name, cluster)
 	}
-	if e.GetScope() != nil {
+	if e.GetScope() != nil && !e.GetMovesNothing() {
 		active.Found += fmt.Sprintf("; it moves %g %% of the traffic", e.GetScope().GetPercent())
 	}
 	problems := []feature.Problem{active}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -16,6 +17,9 @@ import (
 
 // maxNamed limits the callers that are named for one evacuation.
 const maxNamed = 50
+
+// arrivesNowhere ends the sentence about a caller that has an outage.
+const arrivesNowhere = ", and has reached no other server"
 
 // List implements the gRPC service.
 func (s *Service) List(ctx context.Context, _ *evacuationpb.ListRequest) (*evacuationpb.ListResponse, error) {
@@ -62,8 +66,10 @@ func describeTraffic(e *pb.EvacuationInfo, look *ledger.Look, services []*catalo
 			e.StillCalling = append(e.StillCalling, fmt.Sprintf("%s still uses %s in %s", c.Who(), s.Name, scope.Region))
 		}
 		for _, c := range t.Missing {
-			e.StillCalling = append(e.StillCalling, fmt.Sprintf("%s stopped calling %s in %s, and has reached no other server",
-				c.Who(), s.Name, scope.Region))
+			e.StillCalling = append(e.StillCalling, fmt.Sprintf("%s stopped calling %s in %s%s", c.Who(), s.Name, scope.Region, arrivesNowhere))
+		}
+		for _, region := range t.SilentStandbys {
+			e.StillCalling = lists.AppendNew(e.StillCalling, "callers may return, because their standby in "+region+" does not report")
 		}
 		for _, c := range t.Calls {
 			stay := c.Stay(c.To.Withdrawn.AsDuration())
@@ -98,4 +104,9 @@ func IsQuiet(e *pb.EvacuationInfo) bool {
 	isZero := func(amount *float64) bool { return amount != nil && *amount == 0 }
 	isWhole := e.GetScope() == nil || e.GetScope().GetMovedPercent() == 100
 	return isWhole && e.GetIgnored() == "" && isZero(e.RequestsPerSecond) && isZero(e.Open) && len(e.GetStillCalling()) == 0
+}
+
+// Outages returns what an evacuation from [Service.List] says about the callers that have left it, and have arrived nowhere.
+func Outages(e *pb.EvacuationInfo) []string {
+	return lists.Filter(e.GetStillCalling(), func(text string) bool { return strings.HasSuffix(text, arrivesNowhere) })
 }

@@ -46,7 +46,7 @@ type Account struct {
 // Server is an endpoint that may get calls.
 type Server struct {
 	// Name is the endpoint's cluster and ID.
-	Name string
+	Name, Region string
 	// Report is nil unless its machine reports the connections.
 	Report *arrivalspb.Endpoint
 	// IsDown is true if it fails its check, or is withdrawn by its source.
@@ -89,6 +89,7 @@ func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
 		for e, health := range b.WithWithheld() {
 			server := Server{
 				Name:   b.Set.Cluster + "/" + e.ID,
+				Region: b.Region,
 				Report: withoutCallers(l.Endpoint(b, e.ID), ignored),
 				IsDown: !health.Available(),
 				IsPod:  cmp.Or(e.Origin, b.Set.Source) == "kube",

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/telemetry/arrivals"
 )
 
@@ -22,12 +23,19 @@ type Traffic struct {
 	Clients []Entry
 	// Missing are the callers that used the scope until it was withdrawn, and that no other server has seen since.
 	Missing []arrivals.Call
+	// SilentStandbys are the regions with other servers whose replicas do not answer. If one is lost, the callers return.
+	SilentStandbys []string
 }
 
 // Traffic returns what reaches a service in a scope at the moment of the look.
 func (l *Look) Traffic(s *catalog.Service, scope catalog.Scope) (t Traffic) {
 	a := l.Of(s, scope)
 	t.Missing = l.missing(a, scope)
+	for _, out := range a.Outside {
+		if out.Report == nil && out.Region != scope.Region && slices.Contains(a.Silent, out.Region) && len(a.Inside) > 0 {
+			t.SilentStandbys = lists.AppendNew(t.SilentStandbys, out.Region)
+		}
+	}
 	for _, row := range a.Clients {
 		if row.Requests+row.Open == 0 || !scope.Contains(row.Region, row.Cluster, row.Zone) {
 			continue

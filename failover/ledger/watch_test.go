@@ -368,3 +368,12 @@ func TestAMasqueradedPodThatStaysIsNamed(t *testing.T) {
 		t.Errorf("expected the pod and its workload, found %q", against)
 	}
 }
+
+func TestAStandbyThatFallsSilentIsNamed(t *testing.T) {
+	losesEast := func(list *arrivalspb.ArrivalList, _ int) { list.ClientRegions = []string{"west"} }
+	d := with(machines("west"), inWest("10.3.0.100", 3), losesEast)
+	services, _, scope := d.world()
+	if got := d.look(30).Traffic(services[0], scope); !slices.Equal(got.SilentStandbys, []string{"east"}) {
+		t.Errorf("expected east, found %+v", got)
+	}
+}

@@ -74,6 +74,8 @@ or another region cannot be reached, the exit code is 3, and the evacuation is i
 				return a.WithConn(cmd.Context(), a.listEvacuations)
 			case f.wait && f.percent < 100:
 				return usage.Errorf("--wait cannot be combined with --percent, because some traffic would stay")
+			case !f.wait && f.waitTimeout != defaultWaitTimeout:
+				return usage.Errorf("--wait-timeout requires --wait")
 			case !f.stop && f.duration == 0:
 				return usage.Errorf("--for is missing: pass a duration such as --for 10m, or pass --stop to end the evacuation")
 			}
@@ -119,6 +121,7 @@ or another region cannot be reached, the exit code is 3, and the evacuation is i
 		usage.Exclusive(cmd, name, "stop")
 	}
 	usage.Exclusive(cmd, "wait", "dry-run")
+	usage.Within(cmd, "wait-timeout", &f.waitTimeout, 0, 0) // no upper limit
 	return cmd
 }
 

@@ -69,6 +69,7 @@ const defaultWaitTimeout = 3 * time.Minute
 func (a *app) awaitEvacuation(ctx context.Context, scope catalog.Scope, ramp, timeout time.Duration) error {
 	a.Progress("waiting until nothing calls " + scope.String())
 	deadline := time.Now().Add(ramp + timeout)
+	warnings := progressPrinter{printf: func(format string, args ...any) { a.Progress(fmt.Sprintf(format, args...)) }}
 	for pause := ramp + arrivals.Settle; wait.For(ctx, pause); pause = time.Second { // resolvers still have the old answers at first
 		var e *pb.EvacuationInfo
 		err := a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -78,6 +79,9 @@ func (a *app) awaitEvacuation(ctx context.Context, scope catalog.Scope, ramp, ti
 			})
 			return err
 		})
+		for _, text := range evacuation.Outages(e) {
+			warnings.once("warning: %s", text)
+		}
 		isLate := time.Now().After(deadline)
 		switch {
 		case err != nil && isLate:

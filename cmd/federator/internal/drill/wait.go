@@ -54,7 +54,7 @@ func (a *app) follow(ctx context.Context, d *pb.DrillInfo) error {
 	case catalog.OutcomeSucceeded:
 		return a.awaitObjective(ctx, d.GetId(), &progress)
 	case catalog.OutcomeAborted: // the drill has found what it was looking for
-		return fmt.Errorf("the drill did not complete: %s%w", outcomeText(d), cli.ErrProblems)
+		return fmt.Errorf("the drill was aborted; for advice: federator drill report %s%w", d.GetId(), cli.ErrProblems)
 	}
 	return fmt.Errorf("the drill did not complete: %s", outcomeText(d))
 }
