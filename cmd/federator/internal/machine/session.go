@@ -319,6 +319,7 @@ func (s *session) drain(ctx context.Context, fixed time.Duration) {
 
 // awaitClients waits until the clients of some endpoints should have moved, and from then on while any still opens connections.
 func (s *session) awaitClients(ctx context.Context, endpoints int, moved, deadline time.Time) {
+	var explained sync.Once
 	for began := time.Now(); ; {
 		status, _ := s.leases.Status()
 		connecting := s.callers.StillConnecting(status.Last, time.Since(began) < javaCacheTime)
@@ -332,7 +333,12 @@ func (s *session) awaitClients(ctx context.Context, endpoints int, moved, deadli
 			s.log.Warn("stopping although clients still connect; they have not resolved the name again",
 				"clients", connecting[:min(len(connecting), 10)])
 			return
-		case !wait.For(ctx, 50*time.Millisecond):
+		case now.After(moved):
+			explained.Do(func() {
+				s.log.Info("waiting for clients that may have cached the address", "clients", connecting[:min(len(connecting), 10)])
+			})
+		}
+		if !wait.For(ctx, 50*time.Millisecond) {
 			return
 		}
 	}
