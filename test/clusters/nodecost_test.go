@@ -31,9 +31,12 @@ func TestNodeDaemonAtRest(t *testing.T) {
 		_, err := f.world.Kubectl(ctx, "home", "rollout", "status", "-n", "rest", "deployment/web-home", "--timeout", "1m")
 		return err
 	})
+	wait.For(t.Context(), 30*time.Second) // the daemon begins to watch the last pods
 	home.logDaemonCost(t, fmt.Sprint(pods, " pods"))
 
-	s.deployCaller(home, "flood", []string{"/program", "flood", s.address(home, "web") + ":80"})
+	for _, name := range []string{"flood", "second-flood"} {
+		s.deployCaller(home, name, []string{"/program", "flood", s.address(home, "web") + ":80"})
+	}
 	eventually(t, 4*time.Minute, "a full conntrack table", func(ctx context.Context) error {
 		var entries int
 		if _, err := fmt.Sscan(home.shell(t, "cat /proc/sys/net/netfilter/nf_conntrack_count"), &entries); err != nil || entries < 19_000 {
