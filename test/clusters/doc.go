@@ -24,7 +24,7 @@
 //
 // The tests in providers_test.go follow the manual in clusters that imitate EKS, AKS, GKE, OpenShift and RKE2. Those in
 // adoption_test.go follow docs/failover/keep-name.md, with Traefik and gdnsd. That in upgrade_test.go follows the
-// changelog's steps from the latest release.
+// changelog's steps from the latest release. Those in darkregion_test.go and nodecost_test.go measure the nodes' daemon.
 //
 // # Flags
 //
