@@ -12,7 +12,10 @@ import (
 func TestTheDaemonSetHasOnlyWhatItsPartsNeed(t *testing.T) {
 	cni := inject.Installation{Enabled: true, Capture: inject.CaptureCNI}
 	for _, v := range []Values{{}, {NodeDaemon: true}, {Sidecars: cni}, {NodeDaemon: true, Sidecars: cni, OpenShift: true}} {
-		v.Region, v.Cluster, v.Namespace, v.Image = "us-west", "west-1", "fed", "own:1"
+		v.Region = "us-west"
+		v.Cluster = "west-1"
+		v.Namespace = "fed"
+		v.Image = "own:1"
 		objects := rendered(t, v)
 		exists := v.NodeDaemon || v.Sidecars.UsesCNI()
 		for _, c := range []struct {

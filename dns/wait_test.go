@@ -110,7 +110,8 @@ func TestServiceThatTakesNoDetourDoesNotWait(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f, europe, watch := withEuropeInDoubt(t)
 			f.upsert("us-west", object(catalog.KindPolicy, "shop/remote", `{"regionOrder":["eu-central"],`+setting+`}`))
-			s, began := f.server(watch), time.Now()
+			s := f.server(watch)
+			began := time.Now()
 			s.await(t.Context(), func(w *worker) []byte {
 				return w.answer(packQuery(t, remoteName, typeA), peer{from: netip.MustParseAddr("10.1.0.9")}, nil)
 			})

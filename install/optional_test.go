@@ -40,7 +40,8 @@ func TestInstallDeletesTheDaemonsThatAreNoLongerWanted(t *testing.T) {
 		{append(daemonObjects("federator-node", 0), role), deploy.Values{Sidecars: cni}, "Role federator-node"},
 		{daemonObjects("federator-node", 0), deploy.Values{}, strings.ReplaceAll(all, "NAME", "federator-node")},
 	} {
-		c.values.Region, c.values.Cluster = "west", "west"
+		c.values.Region = "west"
+		c.values.Cluster = "west"
 		manifests, err := deploy.Render(c.values)
 		if err != nil {
 			t.Fatal(err)

@@ -34,8 +34,9 @@ import (
 const (
 	callBytes = 1000
 	// A machine's averages have this time constant, and a query this range.
-	machineWindow, queryRange = 10 * time.Second, 15 * time.Second
-	scrapeSeconds             = 5
+	machineWindow = 10 * time.Second
+	queryRange    = 15 * time.Second
+	scrapeSeconds = 5
 )
 
 // appMachine stands for machine/callers, which needs a kernel. It reports through the real lease client.

@@ -150,7 +150,8 @@ func (a *simApp) runDrill(conn *grpc.ClientConn) (verdict string, why []string) 
 
 // summarizeTruths logs the table of test/SIMULATIONS.md. In a large batch, both properties must have had their chance to fail.
 func summarizeTruths(t *testing.T, played []truth) {
-	runs, outages := map[string]int{}, map[string]int{}
+	runs := map[string]int{}
+	outages := map[string]int{}
 	for _, found := range played {
 		for _, row := range []string{"drill: " + found.drill, "what-if: " + found.whatIf, "flaw: " + string(found.flaw)} {
 			runs[row]++

@@ -58,15 +58,16 @@ func TestEvacuateSucceedsOnlyIfTheJobIsDone(t *testing.T) {
 		starts     bool
 		says       string
 	}{
-		"all is well":                   {"", nil, &pb.EvacuationInfo{}, exitOK, true, ""},
-		"a standby fails":               {"", fails, &pb.EvacuationInfo{}, exitFailed, false, "status 503"},
-		"a standby fails, with JSON":    {"-o json", fails, &pb.EvacuationInfo{}, exitFailed, false, "status 503"},
-		"a standby fails, with --yes":   {"--yes", fails, &pb.EvacuationInfo{}, exitProblems, true, "status 503"},
-		"another region is cut off":     {"", nil, missing("south"), exitProblems, true, "south"},
-		"the same, in a dry run":        {"--dry-run", nil, missing("south"), exitProblems, false, "UNPROVEN"},
-		"the evacuated region is lost":  {"", nil, missing("west"), exitOK, true, ""},
-		"nothing calls any more":        {wait, nil, &pb.EvacuationInfo{RequestsPerSecond: zero, Open: zero}, exitOK, true, "nothing calls"},
-		"nothing measures the requests": {wait, nil, &pb.EvacuationInfo{Open: zero, Unmeasured: []string{"no query"}}, exitProblems, true, "no query"},
+		"all is well":                  {"", nil, &pb.EvacuationInfo{}, exitOK, true, ""},
+		"a standby fails":              {"", fails, &pb.EvacuationInfo{}, exitFailed, false, "status 503"},
+		"a standby fails, with JSON":   {"-o json", fails, &pb.EvacuationInfo{}, exitFailed, false, "status 503"},
+		"a standby fails, with --yes":  {"--yes", fails, &pb.EvacuationInfo{}, exitProblems, true, "status 503"},
+		"another region is cut off":    {"", nil, missing("south"), exitProblems, true, "south"},
+		"the same, in a dry run":       {"--dry-run", nil, missing("south"), exitProblems, false, "UNPROVEN"},
+		"the evacuated region is lost": {"", nil, missing("west"), exitOK, true, ""},
+		"nothing calls any more":       {wait, nil, &pb.EvacuationInfo{RequestsPerSecond: zero, Open: zero}, exitOK, true, "nothing calls"},
+		"nothing measures the requests": {
+			wait, nil, &pb.EvacuationInfo{Open: zero, Unmeasured: []string{"no query"}}, exitProblems, true, "no query"},
 		"a client still calls": {
 			wait, nil, &pb.EvacuationInfo{RequestsPerSecond: zero, Open: zero, StillCalling: []string{"10.0.0.7"}}, exitProblems, true, "10.0.0.7"},
 	} {

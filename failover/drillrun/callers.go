@@ -16,7 +16,8 @@ import (
 
 const (
 	// lookEvery is the time between two looks at the callers. In the last seconds of the hold, there is one at each opportunity.
-	lookEvery, lastSeconds = 2 * time.Second, 5 * time.Second
+	lookEvery   = 2 * time.Second
+	lastSeconds = 5 * time.Second
 	// firstLookWithin is how long after the beginning of a drill a look still shows the callers as they were before it.
 	firstLookWithin = 5 * time.Second
 )

@@ -172,7 +172,8 @@ func TestVanishedCallerAbortsTheDrill(t *testing.T) {
 	with := func(source ledger.Source, fate ledger.Fate) *drill.Evidence {
 		return &drill.Evidence{Ledger: &ledger.Result{Entries: []ledger.Entry{{Source: source, Caller: "front", Fate: fate}}}}
 	}
-	client, machine := with(ledger.Client, ledger.Vanished), with(ledger.Machine, ledger.Vanished)
+	client := with(ledger.Client, ledger.Vanished)
+	machine := with(ledger.Machine, ledger.Vanished)
 	for _, c := range []struct {
 		name    string
 		now     *drill.Evidence

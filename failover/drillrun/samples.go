@@ -221,7 +221,8 @@ func (s *sampler) follow(now time.Time, drills []catalog.DrillView) {
 			}
 			s.drills[v.ID] = r
 		case r != nil && v.State == catalog.DrillEnded && r.ended.IsZero():
-			r.ended, r.tail = now, sampleTail(&v.Drill)
+			r.ended = now
+			r.tail = sampleTail(&v.Drill)
 		}
 	}
 	for id, r := range s.drills {

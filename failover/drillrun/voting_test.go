@@ -30,7 +30,9 @@ func newVoting(t *rapid.T, regions int) *voting {
 	for i := range regions {
 		name := fmt.Sprintf("r%d", i)
 		f.names = append(f.names, name)
-		f.states[name], f.views[name], f.seen[name] = state.NewState(), drillstore.NewCatalog(name, "r0"), map[string]time.Time{}
+		f.states[name] = state.NewState()
+		f.views[name] = drillstore.NewCatalog(name, "r0")
+		f.seen[name] = map[string]time.Time{}
 		f.do(name, &state.Found{TrustDomain: "x", Region: name, Epoch: 1, Authority: i == 0, Founder: "f", Replica: catalog.Replica{
 			Name: "a", Region: name, Cluster: "c" + name, DiskID: "d", PeerAddress: "127.0.0.1:1", Recipient: "age1", PublicKey: []byte("k"), MinProtocol: 1, MaxProtocol: state.Protocol,
 		}})

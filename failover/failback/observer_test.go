@@ -184,7 +184,8 @@ func TestObserverRecordsAZoneWhoseEndpointsAreRemoved(t *testing.T) {
 }
 
 func TestObserverRecordsNoPause(t *testing.T) {
-	o, cond := newObserver(catalog.FailureRecord{}), seenFromWest(catalog.Reachable, catalog.Reachable)
+	o := newObserver(catalog.FailureRecord{})
+	cond := seenFromWest(catalog.Reachable, catalog.Reachable)
 	paused := inEastA(catalog.Degraded)
 	paused.Backends[0].Set.Source = catalog.SourceFile
 	paused.Backends[0] = paused.Backends[0].Probed([]catalog.Health{catalog.Unhealthy}) // as a catalog shows it

@@ -17,7 +17,8 @@ const (
 	freshWithin = 15 * time.Second
 	// arrivedBytes is the part of a steady caller's traffic that must arrive. Less does if only some servers admit it.
 	// If all of them have seen the caller, it may just be less busy than it was, down to leastBytes.
-	arrivedBytes, leastBytes = 0.75, 0.3
+	arrivedBytes = 0.75
+	leastBytes   = 0.3
 	// queryDelay is how much longer than a query's range the hold must be, for caches and for the time between two queries.
 	queryDelay = 20 * time.Second
 	// holdAfterDeadline is how much of the hold must follow the deadline, so that the sources can report on it.
@@ -86,7 +87,8 @@ func (w *Watch) Result() *Result {
 		}
 		r.Add(name, w.silentNodes(s, w.isFresh)...)
 		silent := slices.DeleteFunc(slices.Clone(s.last.Silent), func(region string) bool { return w.isFresh(w.heard[region]) })
-		isCovered := flaw == nil && (s.has(Machine) || s.has(Pod)) || s.first.OnlyReporting && s.last.OnlyReporting && s.has(Client) && len(silent) == 0
+		allReport := s.first.OnlyReporting && s.last.OnlyReporting && s.has(Client) && len(silent) == 0
+		isCovered := allReport || flaw == nil && (s.has(Machine) || s.has(Pod))
 		if before := s.first.Load.GetRequestsPerSecond(); before > 0 && s.kept == nil {
 			e := Entry{Service: name.String(), Source: Query, Fate: s.query.fate(&s.first), Before: before, After: s.query.gained}
 			if e.Fate == Stayed {

@@ -11,10 +11,12 @@ const (
 	leftShare = 0.02
 	// The load has arrived if the other regions have gained arrivedShare of it, and has vanished if they have gained less than
 	// vanishedShare. The rest of the way is left to the usual changes of traffic.
-	arrivedShare, vanishedShare = 0.9, 0.2
+	arrivedShare  = 0.9
+	vanishedShare = 0.2
 	// Those changes would hide a load below visibleShare of what the other regions serve anyway, or below visibleCalls in the
 	// query's range.
-	visibleShare, visibleCalls = 0.1, 10
+	visibleShare = 0.1
+	visibleCalls = 10
 )
 
 // query follows the load that a service's query measures. It stands for all callers together.

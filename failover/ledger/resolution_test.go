@@ -107,7 +107,8 @@ func TestOnlyABusyClientThatMovedSpeaksForPlainCallers(t *testing.T) {
 			c.Outcomes = 0.2
 		}
 	}
-	leaves, arrives := client("west", longAgo, 0, true), client("east", 0, always, true)
+	leaves := client("west", longAgo, 0, true)
+	arrives := client("east", 0, always, true)
 	for name, c := range map[string]struct {
 		clients []source
 		limits  []Code

@@ -20,10 +20,12 @@ const (
 	reportDelay = 2 * time.Second
 	// A machine's rates are averages, which have followed a change after ratesFollow. Those of a caller that pauses for longer
 	// than steadyPause vary too much to be compared.
-	ratesFollow, steadyPause = 20 * time.Second, 2 * time.Second
+	ratesFollow = 20 * time.Second
+	steadyPause = 2 * time.Second
 	// A reporting client is overdue after overdueCalls of its calls, and any caller after three of its pauses, but not before
 	// minSilence.
-	overdueCalls, minSilence = 50, 12 * time.Second
+	overdueCalls = 50
+	minSilence   = 12 * time.Second
 	// busyRate is the calls a second from which a client can speak for the callers that report no outcomes.
 	busyRate = 1
 )

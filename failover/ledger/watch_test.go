@@ -128,7 +128,8 @@ func pod(region string, from, until int, c *arrivalspb.Client) source {
 	return func(list *arrivalspb.ArrivalList, now int) {
 		if now >= from && now < until {
 			row := &arrivalspb.Client{
-				Caller: "shop/job", Pod: "shop/job-1", Address: podAddress, ClientRegion: "west", Service: web.String(), Region: region, Cluster: region,
+				Caller: "shop/job", Pod: "shop/job-1", Address: podAddress, ClientRegion: "west",
+				Service: web.String(), Region: region, Cluster: region,
 			}
 			proto.Merge(row, c)
 			list.Pods = append(list.Pods, row)
@@ -212,8 +213,10 @@ func TestResult(t *testing.T) {
 	}
 	queries := func(sources ...source) drill { return drill{sources: sources, hasQuery: true} }
 	secured := func(sources ...source) drill { return drill{sources: sources, mTLS: true} }
-	leaves, arrives := client("west", longAgo, 0, true), client("east", 0, always, true)
-	connects, keeps := &arrivalspb.Client{Requests: 10, HasSucceeded: true, IsSteady: true}, &arrivalspb.Client{Open: 1, HasSucceeded: true}
+	leaves := client("west", longAgo, 0, true)
+	arrives := client("east", 0, always, true)
+	connects := &arrivalspb.Client{Requests: 10, HasSucceeded: true, IsSteady: true}
+	keeps := &arrivalspb.Client{Open: 1, HasSucceeded: true}
 	waits := &arrivalspb.Client{Requests: 10, Unanswered: 5}
 	podLeaves := func(more ...source) drill {
 		return drill{sources: append([]source{both, inWest(podAddress, 1), pod("west", longAgo, 7, connects)}, more...), isUntested: true}
@@ -316,7 +319,8 @@ func TestCallerVanishesWithinSeconds(t *testing.T) {
 }
 
 func TestObstaclesAreKnownFromTheFirstLook(t *testing.T) {
-	both, caller := machines("west", "east"), inWest("10.3.0.100", always)
+	both := machines("west", "east")
+	caller := inWest("10.3.0.100", always)
 	for name, c := range map[string]struct {
 		drill  drill
 		fates  []Fate

@@ -26,7 +26,9 @@ func seeing(reports *list) func(*World) {
 func reportsOf(s *catalog.Service, callers ...string) (reports []*arrivalspb.Endpoint) {
 	for _, b := range s.Backends {
 		for _, e := range b.Set.Endpoints {
-			report := &arrivalspb.Endpoint{Service: s.Name.String(), Region: b.Region, Cluster: b.Set.Cluster, Id: e.ID, Watched: durationpb.New(time.Hour)}
+			report := &arrivalspb.Endpoint{
+				Service: s.Name.String(), Region: b.Region, Cluster: b.Set.Cluster, Id: e.ID, Watched: durationpb.New(time.Hour),
+			}
 			for _, address := range callers {
 				report.Callers = append(report.Callers, &arrivalspb.Caller{Address: address})
 			}

@@ -78,7 +78,8 @@ func (s *listedServer) start(name string, networks ...netip.Prefix) {
 	ctx, stop := context.WithCancel(s.t.Context())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.running[name], s.stops[name] = p, stop
+	s.running[name] = p
+	s.stops[name] = stop
 	go func() { _ = p.defaultProber.Run(ctx) }()
 	go p.defaultChecks.prove(ctx)
 }
@@ -105,7 +106,9 @@ func (s *listedServer) own(name string) {
 	s.terms++
 	p := s.running[name]
 	p.mu.Lock()
-	p.owned, p.isOwner, p.epoch = ownership{owner: name, term: s.terms * termStep}, true, 1
+	p.owned = ownership{owner: name, term: s.terms * termStep}
+	p.isOwner = true
+	p.epoch = 1
 	p.mu.Unlock()
 	p.followReleases()
 	p.retarget(everything())

@@ -358,7 +358,8 @@ func TestSweepIsNotStricterThanTheCheck(t *testing.T) {
 
 func TestSlowCheckDoesNotDelayTheOtherResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		web, slow := sourceSet("web", catalog.TCP, catalog.Healthy), sourceSet("slow", catalog.TCP, catalog.Healthy)
+		web := sourceSet("web", catalog.TCP, catalog.Healthy)
+		slow := sourceSet("slow", catalog.TCP, catalog.Healthy)
 		web.Check = &catalog.Check{Kind: catalog.CheckHTTP, Timeout: time.Second}
 		slow.Check = &catalog.Check{Kind: catalog.CheckHTTP, Timeout: 10 * time.Second}
 		o := investigateSets(t, func(string) bool { return false }, sourceSet("api", catalog.TCP, catalog.Healthy), slow, web)

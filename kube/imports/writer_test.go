@@ -419,7 +419,8 @@ func gauges(t testing.TB, r *replica) map[string]float64 {
 
 func TestANudgeChangesOneSliceAndNoEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api, fed := newAPIServer(t), newFakeFederation()
+		api := newAPIServer(t)
+		fed := newFakeFederation()
 		fed.export(t, backend("west-1@us-west/a", healthy(2)))
 		writer := api.start(t, "replica-0", fed.Catalog)
 		defer writer.stop()

@@ -104,13 +104,15 @@ func TestLedgerIsBounded(t *testing.T) {
 		last = netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
 		l.end(sockets.TCP{Remote: netip.AddrPortFrom(last, 1), SegmentsReceived: 1}, now.Add(time.Duration(i)))
 	}
-	if report := l.report(10, nil, now.Add(time.Second)); len(l.peers) > maxPeers || len(report.Callers) != 10 || report.Callers[0].Address != last.String() {
+	report := l.report(10, nil, now.Add(time.Second))
+	if len(l.peers) > maxPeers || len(report.Callers) != 10 || report.Callers[0].Address != last.String() {
 		t.Errorf("found %d callers, and the report %v", len(l.peers), report)
 	}
 }
 
 func TestLedgerRemembersTheCallersOfHours(t *testing.T) {
-	l, now := newLedger(), time.Now()
+	l := newLedger()
+	now := time.Now()
 	for i, idle := range []time.Duration{time.Minute, 10 * time.Minute, time.Hour, 5 * time.Hour, 7 * time.Hour} {
 		from := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 1)
 		l.end(sockets.TCP{Remote: from, SegmentsReceived: 1, SinceSent: idle, SinceReceived: idle}, now)

@@ -14,7 +14,8 @@ const (
 	// handshakeTime is how long a client may take to answer the server's first data in a handshake.
 	handshakeTime = 2 * time.Second
 	// HTTP's control frames and "100 Continue" have fewer than controlBytes, and one more for each bytesPerControlByte of an upload.
-	controlBytes, bytesPerControlByte = 100, 50
+	controlBytes        = 100
+	bytesPerControlByte = 50
 
 	noDoubt = arrivalspb.Doubt_DOUBT_UNSPECIFIED
 )
@@ -67,7 +68,8 @@ func (c *connection) findDoubt(protocol string) arrivalspb.Doubt {
 	isHTTP := protocol == "http" || protocol == "https"
 	isFirstCall := c.SegmentsReceived == 1 && c.Idle() >= handshakeTime
 	isQuickResponse := isFirstCall && isHTTP || c.Idle() > c.AckDelay+leastIdle && c.AcksSent == c.before.acksSent
-	asked, answered := c.Received-c.before.received, c.Acknowledged-c.before.acknowledged
+	asked := c.Received - c.before.received
+	answered := c.Acknowledged - c.before.acknowledged
 	switch {
 	case slices.Contains([]string{"grpc", "http2", "h2c", "h2"}, protocol):
 		return arrivalspb.Doubt_DOUBT_MULTIPLEXED

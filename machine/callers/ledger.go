@@ -19,7 +19,8 @@ import (
 
 const (
 	// rememberFor is how long a caller without connections is reported, and currentFor how long it is missed if it does not fit.
-	rememberFor, currentFor = 6 * time.Hour, 15 * time.Minute
+	rememberFor = 6 * time.Hour
+	currentFor  = 15 * time.Minute
 	// maxPeers limits the callers of one endpoint. A new one replaces those that have been idle for longest.
 	maxPeers = 2048
 	// rateWindow is the time constant of the averages.

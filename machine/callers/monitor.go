@@ -26,7 +26,8 @@ const (
 	// The time between two lists grows with the connections, which keeps their cost below 1 % of a core.
 	sampleEvery, perConnection = time.Second, 1200 * time.Microsecond
 	// An endpoint's ended connections are read in batches with a pause between them, which limits them to about 20,000 a second.
-	endingsBatch, endingsPause = 200, 10 * time.Millisecond
+	endingsBatch = 200
+	endingsPause = 10 * time.Millisecond
 	// An endpoint is reported after each list while it is withdrawn or takes over, and otherwise at these intervals.
 	reportBusyEvery, reportIdleEvery = 5 * time.Second, 30 * time.Second
 	// maxInReport limits the callers of all endpoints in a report.

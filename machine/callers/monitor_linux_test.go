@@ -166,7 +166,8 @@ func TestMonitorSeesEveryCallerOfABusyServer(t *testing.T) {
 
 func TestMonitorReportsALossOnlyForTheBusyEndpoint(t *testing.T) {
 	t.Parallel()
-	quiet, busy := newServer(t), newServer(t)
+	quiet := newServer(t)
+	busy := newServer(t)
 	quiet.Watch([]Endpoint{quiet.endpoint, busy.endpoint})
 	quiet.start(lease.Order{Share: locality.Unit})
 	// A worker of the kernel sends the endings. On a busy machine it lags, and then some arrive only after the monitor reads again.
@@ -234,7 +235,8 @@ func TestMonitorClosesOnlyBetweenCalls(t *testing.T) {
 func TestMonitorLeavesDoubtfulConnectionsOpenUntilTheDeadline(t *testing.T) {
 	t.Parallel()
 	s := newServer(t).start(lease.Order{})
-	first, afterHandshake := s.dial(2, net.Dialer{}), s.dial(3, net.Dialer{})
+	first := s.dial(2, net.Dialer{})
+	afterHandshake := s.dial(3, net.Dialer{})
 	must.Get(fmt.Fprintln(first, "1h"))
 	must.OK(t, call(afterHandshake, "0"))
 	must.OK(t, call(afterHandshake, "30ms"))

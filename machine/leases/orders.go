@@ -95,15 +95,18 @@ func (o *Orders) ofZone(s *catalog.Service, zone string) (order lease.Order) {
 		return locality.Safety(locality.Input{Service: s, Conditions: o.cond}).Ignored
 	})
 	// follow takes an evacuation or a drill, which either withdraws the zone's endpoints, or may send them more traffic.
-	follow := func(scope catalog.Scope, cause locality.Cause, name string, share uint32, asks bool, phase catalog.DrillPhase, allAfter catalog.Duration) {
+	follow := func(scope catalog.Scope, cause locality.Cause, name string, share uint32, asks bool,
+		phase catalog.DrillPhase, allAfter catalog.Duration,
+	) {
 		isThis := func(omission locality.Omission) bool {
 			return omission.Cause == cause && omission.Region == scope.Region && cmp.Or(omission.Drill, omission.Evacuation) == name
 		}
 		closes := asks || policy.ClosesConnections()
+		isInside := scope.Contains(o.self.Region, o.self.Cluster, zone)
 		switch {
-		case !scope.Concerns(s.Name) || !slices.ContainsFunc(locality.AllBackends(s), scope.Touches) && !scope.Contains(o.self.Region, o.self.Cluster, zone):
+		case !scope.Concerns(s.Name) || !isInside && !slices.ContainsFunc(locality.AllBackends(s), scope.Touches):
 		case slices.ContainsFunc(ignored(), isThis):
-		case scope.Contains(o.self.Region, o.self.Cluster, zone):
+		case isInside:
 			take(&order, share, closes && phase != catalog.PhaseReturn, allAfter)
 		default:
 			order.TakesOver = true

@@ -16,8 +16,12 @@ import (
 const (
 	// A connection stays in conntrack for two minutes after its end, so a look each minute misses none. The pause between two looks
 	// is a multiple of their cost, which limits that to 0.3 % of a core at rest, and to 10 % while a drill waits for them.
-	minRest, maxRest, restFactor       = 10 * time.Second, time.Minute, 300
-	minUrgent, maxUrgent, urgentFactor = time.Second, 5 * time.Second, 10
+	minRest      = 10 * time.Second
+	maxRest      = time.Minute
+	restFactor   = 300
+	minUrgent    = time.Second
+	maxUrgent    = 5 * time.Second
+	urgentFactor = 10
 	// flowsLast is how long a pod's calls to a target are reported after the last one.
 	flowsLast = time.Hour
 	// maxFlows limits the pairs of a pod and a target.

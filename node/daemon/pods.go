@@ -57,7 +57,8 @@ type pods struct {
 }
 
 func newPods(client kubernetes.Interface, node string) (*pods, error) {
-	list := cache.NewListWatchFromClient(client.CoreV1().RESTClient(), "pods", metav1.NamespaceAll, fields.OneTermEqualSelector("spec.nodeName", node))
+	onNode := fields.OneTermEqualSelector("spec.nodeName", node)
+	list := cache.NewListWatchFromClient(client.CoreV1().RESTClient(), "pods", metav1.NamespaceAll, onNode)
 	p := &pods{
 		informer:  cache.NewSharedIndexInformer(list, &corev1.Pod{}, 0, nil),
 		changed:   make(chan struct{}, 1),
@@ -163,7 +164,8 @@ func (p *pods) open(uid string) (sockets.Namespace, error) {
 func (p *pods) openClients(addresses map[netip.Addr]bool) (namespaces []sockets.Namespace) {
 	opened := map[string]bool{}
 	for address, one := range p.all() {
-		if addresses != nil && !addresses[address] || !one.ended.IsZero() || one.hasSidecar || one.isGateway || one.hasHostNetwork || opened[one.uid] {
+		isPlain := !one.hasSidecar && !one.isGateway && !one.hasHostNetwork
+		if addresses != nil && !addresses[address] || !one.ended.IsZero() || !isPlain || opened[one.uid] {
 			continue
 		}
 		opened[one.uid] = true

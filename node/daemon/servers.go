@@ -27,7 +27,8 @@ import (
 const (
 	// A list of one pod's sockets walks the table of the whole node, which takes about 5 ms. With these pauses for each watched pod,
 	// the lists take 0.3 % of a core at rest, and 10 % while traffic is moved.
-	restPerPod, movingPerPod = 1500 * time.Millisecond, 50 * time.Millisecond
+	restPerPod   = 1500 * time.Millisecond
+	movingPerPod = 50 * time.Millisecond
 	// restEvery is the shortest pause at rest.
 	restEvery = 10 * time.Second
 	// retryEvery is how often the daemon looks for the process of a server that has none yet.
@@ -172,7 +173,9 @@ func decode(w *nodespb.Server) (e callers.Endpoint, order lease.Order, err error
 		e.Health = catalog.Healthy
 	}
 	for _, p := range w.Ports {
-		e.Ports = append(e.Ports, catalog.Port{Name: p.Name, Protocol: catalog.Protocol(p.Protocol), Number: uint16(p.Number), AppProtocol: p.AppProtocol})
+		e.Ports = append(e.Ports, catalog.Port{
+			Name: p.Name, Protocol: catalog.Protocol(p.Protocol), Number: uint16(p.Number), AppProtocol: p.AppProtocol,
+		})
 	}
 	return e, order, errors.Join(nameErr, addressErr, json.Unmarshal(w.Order, &order))
 }

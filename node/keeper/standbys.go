@@ -22,9 +22,11 @@ import (
 
 const (
 	// tryWithin is how long a replica waits for its daemons, and askTimeout how long for another replica.
-	tryWithin, askTimeout = 2 * time.Second, 2500 * time.Millisecond
+	tryWithin  = 2 * time.Second
+	askTimeout = 2500 * time.Millisecond
 	// maxTrials limits the callers that one replica lets try, and standbysTried the standbys that each tries in a region.
-	maxTrials, standbysTried = 200, 2
+	maxTrials     = 200
+	standbysTried = 2
 )
 
 // TryStandbys lets pods that call a scope connect to where they would be sent without it, and returns those that cannot. It asks this
@@ -81,7 +83,8 @@ func (k *Keeper) try(ctx context.Context, scope catalog.Scope) (failures []*node
 	}()
 	ctx, cancel := context.WithTimeout(ctx, tryWithin)
 	defer cancel()
-	failed, connected := map[trial]*nodespb.Attempt{}, map[trial]bool{}
+	failed := map[trial]*nodespb.Attempt{}
+	connected := map[trial]bool{}
 	for pending := len(trials); pending > 0 && ctx.Err() == nil; pending-- {
 		select {
 		case <-ctx.Done():
@@ -107,7 +110,8 @@ func (k *Keeper) try(ctx context.Context, scope catalog.Scope) (failures []*node
 
 // startTrials returns the trial of each attempt, and the pod of each trial.
 func (k *Keeper) startTrials(scope catalog.Scope, results chan<- *nodespb.Attempt) (trials map[uint64]trial, pods map[trial]string) {
-	trials, pods = map[uint64]trial{}, map[trial]string{}
+	trials = map[uint64]trial{}
+	pods = map[trial]string{}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.targets == nil {

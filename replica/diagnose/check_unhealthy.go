@@ -41,7 +41,8 @@ func unprovenEndpoints(s *catalog.Service) []feature.Problem {
 		Subject:  "service " + s.Name.String(),
 		Affects:  feature.OfService(s.Name),
 		Expected: "listed endpoints that answer the replicas",
-		Found:    "no replica reaches " + brief.List(unproven, feature.MaxListed) + "; such an endpoint is only a last resort, and its failure would go unnoticed",
+		Found: "no replica reaches " + brief.List(unproven, feature.MaxListed) +
+			"; such an endpoint is only a last resort, and its failure would go unnoticed",
 		Action: "start the server, let the replicas through its firewall, or leave its network out of defaultCheckNetworks; " +
 			"see all endpoints: federator endpoints " + s.Name.String(),
 	}}
@@ -55,7 +56,9 @@ func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[cat
 	}
 	var failing []string
 	var lastError string
-	total, serving, lost := 0, 0, 0
+	total := 0
+	serving := 0
+	lost := 0
 	deadRegions := unavailableRegions(s)
 	for _, b := range s.Backends {
 		for i, h := range b.Health {

@@ -102,7 +102,8 @@ func scenario(t *testing.T, initially conditions, test func(*harness)) {
 			lists[resourceOf(string(k.name))] = string(k.name) + "List"
 		}
 		h := &harness{
-			T: t, FakeDynamicClient: fake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), lists), catalog: drillstore.NewCatalog(region, region),
+			T: t, FakeDynamicClient: fake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(), lists),
+			catalog:    drillstore.NewCatalog(region, region),
 			conditions: initially, exports: map[catalog.ServiceName]exportState{}, seq: 1,
 			kubernetesEvents: map[string][]string{}, metrics: prometheus.NewRegistry(),
 			services: map[catalog.ServiceName]bool{serviceName("shop/v1"): true, serviceName("shop/v2"): true, serviceName("other/api"): true},

@@ -291,7 +291,8 @@ func (p *Prober) advance(r result) (Flip, bool) {
 
 // add adds the result of a probe, and reports whether that is a [Flip].
 func (t *probed) add(err error) bool {
-	before, isFirst := t.health(), !t.hasResult
+	before := t.health()
+	isFirst := !t.hasResult
 	t.hasResult = true
 	if errors.Is(err, ErrUnproven) {
 		t.State = State{}

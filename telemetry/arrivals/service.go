@@ -163,7 +163,8 @@ func (x *Service) collect(ctx context.Context, s *arrivalspb.Selection, regions 
 	list := x.own(s)
 	if window := min(s.GetClientWindow().AsDuration(), time.Minute); window > 0 {
 		clients, isComplete := x.Clients(window, s.GetWithHistory())
-		addClients(list, slices.DeleteFunc(clients, func(c *arrivalspb.Client) bool { return !selects(s, c.Service) }), x.Members.Self.Region, isComplete)
+		clients = slices.DeleteFunc(clients, func(c *arrivalspb.Client) bool { return !selects(s, c.Service) })
+		addClients(list, clients, x.Members.Self.Region, isComplete)
 	}
 	ask := func(ctx context.Context, conn *grpc.ClientConn, to exchange.Source) (*arrivalspb.ArrivalList, error) {
 		return arrivalspb.NewArrivalsClient(conn).Collect(ctx, &arrivalspb.CollectRequest{Selection: s, WholeRegion: to.IsRegion()})

@@ -37,7 +37,9 @@ func (w site) keepCalling(m *machine, isKept bool) {
 
 func staysTheLastResort(w site, group string) {
 	const service = "shop/last"
-	patient, usual, other := w.startServer(group, service, "--drain", "1h"), w.startServer(group, service), w.startServer(group, service)
+	patient := w.startServer(group, service, "--drain", "1h")
+	usual := w.startServer(group, service)
+	other := w.startServer(group, service)
 	w.answers(service, patient, usual, other)
 	w.keepCalling(usual, false)
 	patient.Signal(syscall.SIGTERM)
@@ -54,7 +56,9 @@ func staysTheLastResort(w site, group string) {
 
 func waitsOnlyForNewConnections(w site, group string) {
 	const service = "shop/pooled"
-	kept, fresh, other := w.startServer(group, service), w.startServer(group, service), w.startServer(group, service)
+	kept := w.startServer(group, service)
+	fresh := w.startServer(group, service)
+	other := w.startServer(group, service)
 	w.answers(service, kept, fresh, other)
 	w.keepCalling(kept, true)
 	w.keepCalling(fresh, false)
@@ -71,7 +75,8 @@ func waitsOnlyForNewConnections(w site, group string) {
 // nginx's image declares SIGQUIT as its stop signal, and Docker kills a container 10 s after that.
 func fitsAContainersStop(w site, group string) {
 	const service = "shop/contained"
-	other, ip := w.startServer(group, service), w.Address()
+	other := w.startServer(group, service)
+	ip := w.Address()
 	config := fmt.Sprintf(`daemon off; master_process off; pid %s; events {} http { access_log off; server { listen %s:8080; return 200; } }`,
 		w.Path("pid"), ip)
 	run := w.command("run", group, "--service", service, "--port", "http=8080,grpc=9000", "--ip", ip, "--",

@@ -36,7 +36,9 @@ type step struct {
 func scenarios() []scenario {
 	const server = `exec python3 testdata/server.py "$0" "$1"`
 	const settings = `umask; ulimit -n; ulimit -c; nice; pwd; echo "$OWN"; readlink /proc/$$/fd/7; exec grep SigIgn /proc/self/status`
-	started, stop, upgrade := step{lines: 1}, step{syscall.SIGTERM, 2}, step{syscall.SIGUSR2, 2}
+	started := step{lines: 1}
+	stop := step{syscall.SIGTERM, 2}
+	upgrade := step{syscall.SIGUSR2, 2}
 	every := []step{started}
 	for s := syscall.Signal(1); s <= 64; s++ {
 		cannotArrive := []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP, syscall.SIGCHLD, syscall.SIGPIPE, syscall.SIGURG, 32, 33}

@@ -61,7 +61,8 @@ func withdrawsFirst(w site, group string) {
 	cmd := w.command("run", group, w.serverArgs("shop/web", ip, "--ip", ip, "--drain", "1h")...)
 	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+manager.LocalAddr().String())
 	patient := w.start(ip, cmd)
-	usual, other := w.startServer(group, "shop/web"), w.startServer(group, "shop/web")
+	usual := w.startServer(group, "shop/web")
+	other := w.startServer(group, "shop/web")
 	for state := ""; !strings.Contains(state, "READY=1"); {
 		buffer := make([]byte, 4096)
 		n, _, err := manager.ReadFrom(buffer)

@@ -25,7 +25,8 @@ func TestDrillInjectsAFaultAndReportsRequests(t *testing.T) {
 		c.await(request{}, "an answer", served)
 		c.load(request{}, 50*time.Millisecond)
 	}
-	s.awaitOutput("east", `\n\nnote: nothing judges.*\nPASSED`, "drill", "plan", "--fault", "west", "--service", "$NS/shop", "--delay", "1s") // without a warning, so east knows of the traffic in west
+	// It has no warning, so east knows of the traffic in west.
+	s.awaitOutput("east", `\n\nnote: nothing judges.*\nPASSED`, "drill", "plan", "--fault", "west", "--service", "$NS/shop", "--delay", "1s")
 
 	id := s.namespace + "-fault"
 	s.run("east", "drill", "start", "--id", id, "--fault", "west", "--service", "$NS/shop", "--abort", "503", "--percent", "50", "--ramp", "0s", "--hold", "10m", "--return", "0s")

@@ -18,7 +18,8 @@ func Samples(c *catalog.Catalog, drill string) (all []catalog.DrillSamples) {
 		}
 		// This reverses [catalog.DrillSamples.SplitRequests], with the counts that the same region has stored.
 		stored := c.Object(catalog.ObjectKey{Kind: catalog.KindDrillRequests, Name: o.Name})
-		if r, isValid := specOf[catalog.DrillRequests](stored); isValid && stored.Version.Region == s.Region && r.Start.Equal(s.Start) && r.Step == s.Step {
+		r, isValid := specOf[catalog.DrillRequests](stored)
+		if isValid && stored.Version.Region == s.Region && r.Start.Equal(s.Start) && r.Step == s.Step {
 			for i := range min(len(r.Buckets), len(s.Buckets)) {
 				s.Buckets[i].Requests = r.Buckets[i]
 			}

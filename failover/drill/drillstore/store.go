@@ -59,7 +59,8 @@ type drillMark struct {
 // read loads the drills from the objects. It reuses earlier parse results.
 func (b *store) read(objects []*catalog.Object) {
 	parsed := map[version]any{}
-	b.drills, b.ballots = nil, map[string][]catalog.Ballot{}
+	b.drills = nil
+	b.ballots = map[string][]catalog.Ballot{}
 	for _, o := range objects {
 		if o.Deleted || (o.Kind != catalog.KindDrill && o.Kind != catalog.KindBallot) {
 			continue
@@ -157,7 +158,8 @@ func updateRunning(v *catalog.DrillView, timer *drillTimer, now, wall time.Time)
 	if !v.Begun.IsZero() {
 		elapsed = max(elapsed, wall.Sub(v.Begun)-clockSkew)
 	}
-	timer.updatedAt, timer.elapsed = now, elapsed
+	timer.updatedAt = now
+	timer.elapsed = elapsed
 	timer.over = timer.over || v.Shape.Phase(elapsed) == catalog.PhaseOver
 	v.Elapsed = min(elapsed, v.Shape.Length())
 	switch {
@@ -171,7 +173,10 @@ func updateRunning(v *catalog.DrillView, timer *drillTimer, now, wall time.Time)
 }
 
 func finish(v *catalog.DrillView, outcome catalog.DrillOutcome, detail string) {
-	v.State, v.Outcome, v.Detail, v.Phase = catalog.DrillEnded, outcome, detail, catalog.PhaseOver
+	v.State = catalog.DrillEnded
+	v.Outcome = outcome
+	v.Detail = detail
+	v.Phase = catalog.PhaseOver
 }
 
 // furthest returns the longest elapsed time that any region has recorded.

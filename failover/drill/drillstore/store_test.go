@@ -16,7 +16,8 @@ var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 // oneMinuteDrill returns a drill that started at noon, ramps for 10 s and lasts one minute.
 func oneMinuteDrill() catalog.Drill {
 	return catalog.Drill{
-		ID: "d", Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "us-west"}, Region: "us-west", Created: noon, State: catalog.DrillRunning, Begun: noon,
+		ID: "d", Kind: catalog.DrillEvacuate, Scope: catalog.Scope{Region: "us-west"}, Region: "us-west",
+		Created: noon, State: catalog.DrillRunning, Begun: noon,
 		Shape: catalog.Shape{Ramp: catalog.Duration(10 * time.Second), Hold: catalog.Duration(50 * time.Second)},
 	}
 }
@@ -96,8 +97,8 @@ func TestViewDrill(t *testing.T) {
 			elapsed: 0,
 			outcome: catalog.OutcomeStopped,
 		},
-		{name: "ramping", drill: state(catalog.DrillRunning), seen: 0, at: 5, state: catalog.DrillRunning, phase: catalog.PhaseRamp, elapsed: 5, outcome: ""},
-		{name: "holding", drill: state(catalog.DrillRunning), seen: 0, at: 10, state: catalog.DrillRunning, phase: catalog.PhaseHold, elapsed: 10, outcome: ""},
+		{name: "ramping", drill: state(catalog.DrillRunning), seen: 0, at: 5, state: catalog.DrillRunning, phase: catalog.PhaseRamp, elapsed: 5},
+		{name: "holding", drill: state(catalog.DrillRunning), seen: 0, at: 10, state: catalog.DrillRunning, phase: catalog.PhaseHold, elapsed: 10},
 		{
 			name:    "the local timer ends a running drill",
 			drill:   state(catalog.DrillRunning),
@@ -212,7 +213,8 @@ func TestViewDrillIgnoresExtensionAfterEnd(t *testing.T) {
 // Two regions each add 40 s to nine minutes, which together exceeds the ten minutes of MaxIsolate.
 func TestDrillExtensionsAreLimited(t *testing.T) {
 	d := oneMinuteDrill()
-	d.Kind, d.Shape = catalog.DrillIsolate, catalog.Shape{Hold: catalog.Duration(9 * time.Minute)}
+	d.Kind = catalog.DrillIsolate
+	d.Shape = catalog.Shape{Hold: catalog.Duration(9 * time.Minute)}
 	both := []catalog.Ballot{{Extended: catalog.Duration(40 * time.Second)}, {Extended: catalog.Duration(40 * time.Second)}}
 	if got := extended(d, both).Length(); got != catalog.MaxIsolate {
 		t.Fatalf("expected %s, found %s", catalog.MaxIsolate, got)
@@ -226,7 +228,9 @@ func writtenRecord(kind catalog.ObjectKind, name, region string, generation uint
 		panic(err)
 	}
 	return catalog.Record{
-		Object: &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: raw, Version: catalog.ObjectVersion{Generation: generation, Region: region}},
+		Object: &catalog.Object{
+			ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: raw, Version: catalog.ObjectVersion{Generation: generation, Region: region},
+		},
 	}
 }
 
@@ -312,7 +316,8 @@ func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 	other := oneMinuteDrill()
 	other.ID = "other"
 	long := oneMinuteDrill()
-	long.ID, long.Shape.Hold = "long", catalog.Duration(1000*time.Hour)
+	long.ID = "long"
+	long.Shape.Hold = catalog.Duration(1000 * time.Hour)
 	publish(t, c, "us-west", seq, noon,
 		writtenRecord(catalog.KindDrill, "d", "us-west", generation, oneMinuteDrill()),
 		writtenRecord(catalog.KindDrill, "other", "asia", generation, other),
@@ -339,7 +344,8 @@ func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 func TestIsolationDrillCutsOffOnlyItsRegion(t *testing.T) {
 	const seq, generation = 1, 1
 	d := oneMinuteDrill()
-	d.Kind, d.Shape = catalog.DrillIsolate, catalog.Shape{Hold: catalog.Duration(30 * time.Second)}
+	d.Kind = catalog.DrillIsolate
+	d.Shape = catalog.Shape{Hold: catalog.Duration(30 * time.Second)}
 	for region, want := range map[string]string{"us-west": "d", "eu": ""} {
 		c := NewCatalog(region, "us-west")
 		publish(t, c, "us-west", seq, noon, writtenRecord(catalog.KindDrill, "d", "us-west", generation, d))
@@ -357,10 +363,13 @@ func TestIsolationDrillCutsOffOnlyItsRegion(t *testing.T) {
 func TestSamplesGatesAndSchedulesAreRead(t *testing.T) {
 	const seq, generation = 1, 1
 	c := NewCatalog("eu", "us-west")
-	sample := catalog.DrillSamples{Drill: "d", Region: "us-west", Start: noon, Step: catalog.Duration(time.Second), Buckets: []catalog.SampleBucket{{Lookups: 3}}}
+	sample := catalog.DrillSamples{
+		Drill: "d", Region: "us-west", Start: noon, Step: catalog.Duration(time.Second), Buckets: []catalog.SampleBucket{{Lookups: 3}},
+	}
 	forged := sample
 	forged.Region = "eu"
-	gate, schedule := catalog.Gate{Operators: []string{"ann"}}, catalog.Schedule{Region: "eu", At: []string{"10:00"}}
+	gate := catalog.Gate{Operators: []string{"ann"}}
+	schedule := catalog.Schedule{Region: "eu", At: []string{"10:00"}}
 	publish(t, c, "us-west", seq, noon,
 		writtenRecord(catalog.KindDrillSamples, "d@us-west", "us-west", generation, sample),
 		writtenRecord(catalog.KindDrillSamples, "d@eu", "us-west", generation, forged),
@@ -407,7 +416,8 @@ func TestDrillTimerIgnoresOutOfOrderTimes(t *testing.T) {
 
 // The drill fails 40 % of west's requests. Its ramp of 10 s starts at a twentieth of that, and it ends after 70 s.
 func TestFaultFollowsTheShapeOfItsDrill(t *testing.T) {
-	d, begun := oneMinuteDrill(), noon
+	d := oneMinuteDrill()
+	begun := noon
 	d.Kind = catalog.DrillFault
 	d.Scope = catalog.Scope{Region: "west", Service: catalog.ServiceName{Namespace: "shop", Name: "checkout"}}
 	d.Shape.Hold = catalog.Duration(time.Minute)
@@ -424,7 +434,8 @@ func TestFaultFollowsTheShapeOfItsDrill(t *testing.T) {
 		{30 * time.Second, "east", ""},
 		{70 * time.Second, "west", ""},
 	} {
-		v, cond := viewDrill(d, noBallots, &timer, begun.Add(step.after), begun.Add(step.after)), &catalog.Conditions{Region: step.region}
+		v := viewDrill(d, noBallots, &timer, begun.Add(step.after), begun.Add(step.after))
+		cond := &catalog.Conditions{Region: step.region}
 		noteFault(&v, cond)
 		if got := cond.Faults[d.Scope.Service].Describe(); got != step.want || v.Share() != 0 {
 			t.Errorf("after %s in %s: expected %q and no moved traffic, found %q and %d",

@@ -19,8 +19,9 @@ import (
 
 const (
 	// Rate is how many requests a second a region sends to one service, unless that would exceed maxRate for all together.
-	Rate, maxRate = 4, 200
-	interval      = time.Second / Rate
+	Rate     = 4
+	maxRate  = 200
+	interval = time.Second / Rate
 	// MaxServices is how many services get requests at one time.
 	MaxServices = 200
 	// keptFor is how long a result waits to be read.

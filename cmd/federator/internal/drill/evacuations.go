@@ -111,7 +111,8 @@ func showStarted(p *output.Printer, e *pb.EvacuationInfo) {
 	p.Gap()
 	scope := evacuation.ScopeOf(e)
 	if e.GetIgnored() != "" {
-		p.Line("warning: some services still use %s, see IGNORED; --force overrides safety rules, but never removes a service's last endpoints", scope)
+		p.Line("warning: some services still use %s, see IGNORED; --force overrides safety rules, but never removes a service's last endpoints",
+			scope)
 	}
 	warnOfRegions(p, e.GetNotFollowedBy())
 	if e.GetCloseConnections() {

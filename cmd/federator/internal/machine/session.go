@@ -292,7 +292,8 @@ func (s *session) drain(ctx context.Context, fixed time.Duration) {
 	s.leases.SetFailures(nil)
 	endpoints, err := s.leases.Drain()
 	err = errors.Join(err, s.leases.Wait(limited))
-	least, limit := fixed, maxDefaultDrain
+	least := fixed
+	limit := maxDefaultDrain
 	if program.IsEntryPoint() {
 		limit = maxContainerDrain
 	}

@@ -71,7 +71,8 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 	})
 	switch {
 	case len(list.GetEndpoints()) == 0:
-		p.Line("The callers are unknown, because no machine reports a matching endpoint. Only the commands run and register do, and the daemon of a node.")
+		p.Line("The callers are unknown, because no machine reports a matching endpoint. " +
+			"Only the commands run and register do, and the daemon of a node.")
 	case len(calls) == 0:
 		p.Line("No client has called a matching endpoint in the last 6 hours.")
 	default:
