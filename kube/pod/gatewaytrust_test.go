@@ -5,6 +5,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/federator/federator/catalog/kubenames"
 )
 
 func TestGatewayTrustIsWrittenOnlyWhenItChanges(t *testing.T) {
@@ -21,7 +23,7 @@ func TestGatewayTrustIsWrittenOnlyWhenItChanges(t *testing.T) {
 		if actions := core.Actions(); actions[len(actions)-1].GetVerb() != test.lastVerb {
 			t.Errorf("pins %s: the last request was %v, want %s", test.pins, actions[len(actions)-1], test.lastVerb)
 		}
-		config, err := core.CoreV1().ConfigMaps("fed").Get(t.Context(), gatewayTrustName, metav1.GetOptions{})
+		config, err := core.CoreV1().ConfigMaps("fed").Get(t.Context(), kubenames.TrustConfigMap, metav1.GetOptions{})
 		if err != nil || config.Data["FEDERATOR_PINS"] != test.pins {
 			t.Errorf("got %v, %v, want the pins %s", config, err, test.pins)
 		}

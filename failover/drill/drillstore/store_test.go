@@ -326,7 +326,7 @@ func TestDrillObjectsRequireTheNamedWriter(t *testing.T) {
 			catalog.Ballot{Drill: "d", Region: "eu", End: &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: "forged"}}),
 		catalog.Record{
 			Object: &catalog.Object{
-				ObjectKey: catalog.ObjectKey{catalog.KindBallot, "d@us-west"},
+				ObjectKey: catalog.ObjectKey{Kind: catalog.KindBallot, Name: "d@us-west"},
 				Spec:      []byte(`{`),
 				Version:   catalog.ObjectVersion{Generation: 1, Region: "us-west"},
 			},
