@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/failover/rollout/errorfailover"
 	"github.com/federator/federator/failover/rollout/rolloutrun"
 	"github.com/federator/federator/failover/whatif"
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/ingress/compile"
 	"github.com/federator/federator/ingress/publicdns"
 	"github.com/federator/federator/internal/api/arrivalspb"
@@ -173,7 +174,11 @@ func (r *featureParts) openNodes() error {
 	if r.kube != nil {
 		config.Cluster = r.kube.Pods
 		config.DeadPods = r.kube.DeadNodes.Addresses
-		config.Review = attest.New(r.kube.API.Core, r.info.Replica.Cluster, r.info.TrustDomain).Review
+		reviewer := attest.New(r.kube.API.Core, r.info.Replica.Cluster, r.info.TrustDomain)
+		config.Review = func(ctx context.Context, token string) (identity.ID, string, error) {
+			pod, err := reviewer.Review(ctx, token)
+			return identity.WorkloadID(r.info.TrustDomain, pod.Namespace, pod.ServiceAccount), pod.Node, err
+		}
 	}
 	r.nodes = keeper.New(config)
 	r.arrivals.Nodes = r.nodes.Arrivals

@@ -2,15 +2,14 @@ package keeper
 
 import (
 	"context"
-	"errors"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/federator/federator/catalog/kubenames"
+	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/nodespb"
-	"github.com/federator/federator/kube/attest"
 )
 
 // gate admits the daemons. Any workload can reach the xDS port, but only the cluster's admin can start a pod in kube-system.
@@ -31,21 +30,20 @@ func (g gate) Follow(stream Stream) error {
 // nodeOf returns the node to which the API server has bound the caller's token.
 func (g gate) nodeOf(ctx context.Context) (string, error) {
 	tokens := metadata.ValueFromIncomingContext(ctx, kubenames.NodeTokenHeader)
-	isDaemon := func(namespace, account string) bool {
-		return namespace == kubenames.NodeDaemonNamespace && account == kubenames.NodeDaemon
-	}
 	// The certificate is checked first, so that other workloads cause no reviews.
-	if id := g.keeper.CallerOf(ctx); g.keeper.Cluster == nil || len(tokens) != 1 || !isDaemon(id.Namespace, id.Name) {
+	if g.keeper.Cluster == nil || len(tokens) != 1 || !isDaemon(g.keeper.CallerOf(ctx)) {
 		return "", status.Error(codes.PermissionDenied, "only the daemons of this replica's Kubernetes cluster may call this")
 	}
-	pod, err := g.keeper.Review(ctx, tokens[0])
+	account, node, err := g.keeper.Review(ctx, tokens[0])
 	switch {
-	case errors.Is(err, attest.ErrRefused):
-		return "", status.Error(codes.PermissionDenied, err.Error())
 	case err != nil:
-		return "", status.Error(codes.Unavailable, err.Error())
-	case !isDaemon(pod.Namespace, pod.ServiceAccount) || pod.Node == "":
+		return "", status.Error(codes.Unauthenticated, err.Error())
+	case !isDaemon(account) || node == "":
 		return "", status.Error(codes.PermissionDenied, "the token is not that of a node's daemon, or the API server does not name its node")
 	}
-	return pod.Node, nil
+	return node, nil
+}
+
+func isDaemon(id identity.ID) bool {
+	return id.Namespace == kubenames.NodeDaemonNamespace && id.Name == kubenames.NodeDaemon
 }

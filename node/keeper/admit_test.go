@@ -16,7 +16,6 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/nodespb"
-	"github.com/federator/federator/kube/attest"
 )
 
 // nodeByAddress is a [Cluster].
@@ -28,28 +27,24 @@ func (nodeByAddress) Nodes() []string                    { return []string{"one"
 func TestOnlyADaemonIsAdmitted(t *testing.T) {
 	daemon := identity.WorkloadID("example.org", kubenames.NodeDaemonNamespace, kubenames.NodeDaemon)
 	tenant := identity.WorkloadID("example.org", "shop", kubenames.NodeDaemon)
-	pod := func(id identity.ID, node string) attest.Pod {
-		return attest.Pod{Namespace: id.Namespace, ServiceAccount: id.Name, Node: node}
-	}
 	for _, c := range []struct {
-		name        string
-		certificate identity.ID
-		token       attest.Pod
-		err         error
-		want        codes.Code
+		name               string
+		certificate, token identity.ID
+		node               string
+		err                error
+		want               codes.Code
 	}{
-		{"a daemon", daemon, pod(daemon, "one"), nil, codes.OK},
-		{"a tenant with a daemon's token", tenant, pod(daemon, "one"), nil, codes.PermissionDenied},
-		{"a daemon's certificate with a tenant's token", daemon, pod(tenant, "one"), nil, codes.PermissionDenied},
-		{"a token without a node", daemon, pod(daemon, ""), nil, codes.PermissionDenied},
-		{"a token of another cluster", daemon, attest.Pod{}, attest.ErrRefused, codes.PermissionDenied},
-		{"no answer of the API server", daemon, attest.Pod{}, errors.New("timeout"), codes.Unavailable},
+		{"a daemon", daemon, daemon, "one", nil, codes.OK},
+		{"a tenant with a daemon's token", tenant, daemon, "one", nil, codes.PermissionDenied},
+		{"a daemon's certificate with a tenant's token", daemon, tenant, "one", nil, codes.PermissionDenied},
+		{"a token without a node", daemon, daemon, "", nil, codes.PermissionDenied},
+		{"a token that the API server refuses", daemon, daemon, "one", errors.New("refused"), codes.Unauthenticated},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			g := gate{keeper: New(Config{
 				Cluster:  nodeByAddress{},
 				CallerOf: func(context.Context) identity.ID { return c.certificate },
-				Review:   func(context.Context, string) (attest.Pod, error) { return c.token, c.err },
+				Review:   func(context.Context, string) (identity.ID, string, error) { return c.token, c.node, c.err },
 			})}
 			node, err := g.nodeOf(metadata.NewIncomingContext(t.Context(), metadata.Pairs(kubenames.NodeTokenHeader, "token")))
 			if status.Code(err) != c.want || (node == "one") != (c.want == codes.OK) {

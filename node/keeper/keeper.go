@@ -23,7 +23,6 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/internal/wait"
-	"github.com/federator/federator/kube/attest"
 	"github.com/federator/federator/machine/lease"
 	"github.com/federator/federator/machine/leases"
 	"github.com/federator/federator/peering/exchange"
@@ -50,9 +49,10 @@ type Config struct {
 	// Cluster is nil outside Kubernetes. The keeper then only asks other replicas.
 	Cluster  Cluster
 	Exchange *exchange.Exchange
-	// DeadPods returns the addresses of the cluster's exported pods on dead nodes, and Review the pod that a token is bound to.
+	// DeadPods returns the addresses of the cluster's exported pods on dead nodes, and Review the account and the node of the pod that
+	// a token is bound to.
 	DeadPods func() []netip.Addr
-	Review   func(ctx context.Context, token string) (attest.Pod, error)
+	Review   func(ctx context.Context, token string) (account identity.ID, node string, err error)
 	// CallerOf returns the identity of a client of the xDS port.
 	CallerOf func(context.Context) identity.ID
 	// TTL is that of DNS answers.

@@ -15,7 +15,7 @@ var largeDependencies = []struct{ name, importPath, allowed string }{
 		ingress/kubefeed ingress/provisioner install install/keeping install/probe kube kube/attest kube/exports
 		kube/imports kube/keptname kube/laptop kube/pod kube/podrecovery kube/podsigner kube/podzones mesh/cni mesh/localsource mesh/podpatch
 		replica replica/admission replica/inpod replica/kubecluster replica/kubesync replica/objectsync
-		signals/health cmd/federator/internal/objects test/stored
+		signals/health cmd/federator/internal/objects node/daemon test/stored
 	`},
 	{"Envoy's API", "github.com/envoyproxy/go-control-plane/envoy/config/core/v3", `
 		cmd/federator cmd/federator/internal/agent cmd/federator/internal/cluster cmd/federator/internal/demo
