@@ -16,8 +16,8 @@ import (
 
 const (
 	// lookEvery is the time between two looks at the callers. In the last seconds of the hold, there is one at each opportunity.
-	lookEvery   = 2 * time.Second
-	lastSeconds = 5 * time.Second
+	lookEvery  = 2 * time.Second
+	holdEnding = 5 * time.Second
 	// firstLookWithin is how long after the beginning of a drill a look still shows the callers as they were before it.
 	firstLookWithin = 5 * time.Second
 )
@@ -72,7 +72,7 @@ func (r *Runner) watchCallers(ctx context.Context, w *callWatch) {
 	case left <= 0 && c.world == nil:
 		world.Graph = r.Calls.Graph(ctx)
 		c.world = &world
-	case left > 0 && (left < lastSeconds || world.Now.Sub(c.looked) >= lookEvery):
+	case left > 0 && (left < holdEnding || world.Now.Sub(c.looked) >= lookEvery):
 		look := r.Callers(ctx, d.Scope, c.looked)
 		c.looked = look.At
 		// An answer from after the return may have calls that have come back.

@@ -44,7 +44,8 @@ func wasSIGPIPEIgnored() bool {
 // It is zero on an architecture without one.
 var (
 	relayHandler uintptr
-	relayFile    uintptr
+	//lint:ignore U1000 only the assembly reads it
+	relayFile uintptr
 )
 
 // relayReserved sends the signals to a channel that package os/signal does not deliver: SIGPROF, and SIGRTMIN, which would kill this
