@@ -180,6 +180,9 @@ func (r *featureParts) openNodes() error {
 			return identity.WorkloadID(r.info.TrustDomain, pod.Namespace, pod.ServiceAccount), pod.Node, err
 		}
 	}
+	if r.pod != nil {
+		config.OwnWorkload = r.pod.Namespace + "/" + r.pod.StatefulSet
+	}
 	r.nodes = keeper.New(config)
 	r.arrivals.Nodes = r.nodes.Arrivals
 	return nil

@@ -139,7 +139,8 @@ func (w *Watch) fate(s *service, key callerKey, c *caller, until time.Time, arri
 	// A caller may leave late, because its cache explains the delay, if it is then quiet for longer than it usually is.
 	isLate := c.inside.After(w.Deadline)
 	hasLeft := until.Sub(c.quietFrom) >= c.patience && c.inside.Before(w.Deadline.Add(arrivals.LongestCache))
-	isOverdue := c.overdue > 0 && seenUntil.Sub(wait.Latest(c.quietFrom, c.outside)) >= c.overdue
+	lastSeen := cmp.Or(wait.Latest(c.quietFrom, c.outside), w.Begun) // the first look at a pod can be too old to have a time
+	isOverdue := c.overdue > 0 && seenUntil.Sub(lastSeen) >= c.overdue
 	expected := leastBytes
 	if s.takers == 0 || c.takers < s.takers {
 		expected = arrivedBytes

@@ -381,3 +381,12 @@ func TestAStandbyThatFallsSilentIsNamed(t *testing.T) {
 		t.Errorf("expected east, found %+v", got)
 	}
 }
+
+// At rest a daemon looks rarely, so its last look can still show the pod at the standby of an earlier evacuation.
+func TestAPodDoesNotVanishAtTheFirstLook(t *testing.T) {
+	earlier := pod("west", longAgo, always, &arrivalspb.Client{})
+	atStandby := pod("east", longAgo, 1, &arrivalspb.Client{Requests: 10, HasSucceeded: true, IsSteady: true})
+	if against := with(machines("west", "east"), node(always), earlier, atStandby).watch(1).Result().Against("west"); len(against) > 0 {
+		t.Errorf("expected nothing against the drill yet, found %q", against)
+	}
+}

@@ -69,3 +69,13 @@ func TestADaemonSpeaksOnlyForItsOwnNode(t *testing.T) {
 		t.Errorf("expected only the report of %s, found %v", own, n.watched)
 	}
 }
+
+func TestAReplicaIsNoCaller(t *testing.T) {
+	k := New(Config{Cluster: nodeByAddress{}, OwnWorkload: "federator-system/federator"})
+	n := &node{}
+	flows := []*nodespb.Flow{{Workload: "federator-system/federator"}, {Workload: "shop/cart"}}
+	k.receive("one", n, &nodespb.Report{Flows: &nodespb.Flows{All: flows}}, time.Now())
+	if len(n.flows.All) != 1 || n.flows.All[0].Workload != "shop/cart" {
+		t.Errorf("expected only shop/cart, found %v", n.flows)
+	}
+}

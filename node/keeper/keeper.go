@@ -55,6 +55,8 @@ type Config struct {
 	Review   func(ctx context.Context, token string) (account identity.ID, node string, err error)
 	// CallerOf returns the identity of a client of the xDS port.
 	CallerOf func(context.Context) identity.ID
+	// OwnWorkload is that of the replicas' pods, as NAMESPACE/NAME. Their probes and test requests are no calls.
+	OwnWorkload string
 	// TTL is that of DNS answers.
 	TTL time.Duration
 }

@@ -39,7 +39,9 @@ func (k *Keeper) receive(name string, n *node, r *nodespb.Report, now time.Time)
 		flows.NodeAddresses = slices.DeleteFunc(flows.NodeAddresses, isElsewhere)
 		flows.GatewayAddresses = slices.DeleteFunc(flows.GatewayAddresses, isElsewhere)
 		flows.PodAddresses = slices.DeleteFunc(flows.PodAddresses, isElsewhere)
-		flows.All = slices.DeleteFunc(flows.All, func(f *nodespb.Flow) bool { return f.From != "" && isElsewhere(f.From) })
+		flows.All = slices.DeleteFunc(flows.All, func(f *nodespb.Flow) bool {
+			return f.From != "" && isElsewhere(f.From) || f.Workload != "" && f.Workload == k.OwnWorkload
+		})
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
