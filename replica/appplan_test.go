@@ -60,7 +60,7 @@ const (
 	resolves habit = "a new connection for each call"
 	keeps    habit = "a kept connection"
 	caches   habit = "a cache of 30 s"
-	pinned   habit = "an address in the scope, for good"
+	pinned   habit = "a fixed address in the scope"
 	// An Envoy reports a failed connection as an error. gRPC reports nothing about it.
 	envoy     habit = "Envoy"
 	proxyless habit = "gRPC"

@@ -94,7 +94,8 @@ func (a *simApp) newClient(plan clientPlan, addr netip.Addr) *appClient {
 	c := &appClient{clientPlan: plan, addr: addr, outcomes: map[catalog.Locality]outcomes{}}
 	if c.Habit.reports() {
 		a.stopping.Go(func() {
-			if err := a.reportLoad(c); a.ctx.Err() == nil && (c.owner == nil || !c.owner.inScope) {
+			err := a.reportLoad(c)
+			if a.ctx.Err() == nil && (c.owner == nil || !c.owner.inScope) {
 				a.t.Errorf("the load reports of %s have ended: %v", addr, err)
 			}
 		})

@@ -127,7 +127,8 @@ func (q *sweeper) sweep(ctx context.Context) {
 	}
 	for _, c := range batch {
 		e := c.endpoint()
-		found, zoneFails := q.findings.states[c.set.SetKey][e.ID], q.findings.failing[e.Zone]
+		found := q.findings.states[c.set.SetKey][e.ID]
+		zoneFails := q.findings.failing[e.Zone]
 		switch {
 		case !zoneFails && wasReached[c.key()] && found.unreached:
 			q.queue.noteFailure(e)

@@ -69,7 +69,7 @@ func (k *Keeper) findDeadPods(ctx context.Context) error {
 			clear(k.targets.failedIn)
 		}
 		k.mu.Unlock()
-		// The own cluster's answer does not wait for a sibling on the dead node.
+		// The own cluster's answer does not wait for another replica on the dead node.
 		k.markDead(k.ownDeadPods())
 		k.markDead(k.askDeadPods(ctx, regions))
 		wait.For(ctx, serversEvery)

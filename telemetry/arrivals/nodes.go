@@ -38,7 +38,8 @@ func nodesOf(list *arrivalspb.ArrivalList, r Residents) Nodes {
 	}
 	for _, node := range list.GetNodes() {
 		name := node.Cluster + "/" + node.Name
-		if _, isKnown := n.Ages[name]; node.Age != nil {
+		_, isKnown := n.Ages[name]
+		if node.Age != nil {
 			n.Ages[name] = max(0, node.Age.AsDuration())
 		} else if !isKnown && node.Name != "" {
 			n.Ages[name] = -1

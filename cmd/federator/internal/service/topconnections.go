@@ -113,7 +113,8 @@ func showPods(p *output.Printer, pods []*arrivalspb.Client) {
 	type sum struct{ open, perSecond float64 }
 	sums := map[path]sum{}
 	for _, c := range pods {
-		if key := (path{c.Service, cmp.Or(c.Caller, "(no pod)"), c.ClientRegion, c.Region}); c.Open+c.Requests > 0 {
+		if c.Open+c.Requests > 0 {
+			key := path{c.Service, cmp.Or(c.Caller, "(no pod)"), c.ClientRegion, c.Region}
 			sums[key] = sum{sums[key].open + c.Open, sums[key].perSecond + c.Requests}
 		}
 	}
