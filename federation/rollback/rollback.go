@@ -52,10 +52,10 @@ type claim struct {
 }
 
 // Contradicted notes that a region holds a version which this replica does not have, or has with other content. The region is
-// the local one for this replica's own cache.
-func (d *Detector) Contradicted(region string, version catalog.Version, forked bool) {
+// the local one for this replica's own cache. It reports whether [Detector.Examine] will look at the claim.
+func (d *Detector) Contradicted(region string, version catalog.Version, forked bool) (examined bool) {
 	if !d.Members.Catalog.Trusts(region) {
-		return
+		return false
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,6 +66,7 @@ func (d *Detector) Contradicted(region string, version catalog.Version, forked b
 	if !d.handled && !d.claims[region].forked { // a later claim must not replace the evidence of a fork
 		d.claims[region] = claim{version, forked}
 	}
+	return !d.handled
 }
 
 // HighestEpoch returns the highest epoch in which the region is known to have published, given its present one. A restored authority

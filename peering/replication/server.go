@@ -43,8 +43,9 @@ type ServerConfig struct {
 	// Leaderless reports whether this replica's copy of a region gets no changes from a Raft leader. Optional.
 	Leaderless func(region string) bool
 	// Contradicted is called when a caller has a version of the local region that this replica has not reached. It is also
-	// called, with forked set, if their records differ at the same version. It is optional, and must not block.
-	Contradicted func(callerRegion string, held catalog.Version, forked bool)
+	// called, with forked set, if their records differ at the same version. It reports whether the claim will be examined, and
+	// may thus start a new epoch. It is optional, and must not block.
+	Contradicted func(callerRegion string, held catalog.Version, forked bool) (examined bool)
 
 	Logger     *slog.Logger          // default: discard
 	Registerer prometheus.Registerer // default: none
@@ -81,7 +82,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		cfg.Leaderless = func(string) bool { return false }
 	}
 	if cfg.Contradicted == nil {
-		cfg.Contradicted = func(string, catalog.Version, bool) {}
+		cfg.Contradicted = func(string, catalog.Version, bool) bool { return false }
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -105,7 +106,13 @@ func (s *Server) Watch(req *pb.WatchRequest, stream grpc.ServerStreamingServer[p
 	if err != nil {
 		return err
 	}
-	forked := s.compareHistory(caller, req)
+	// The hello announces the version that was compared. If the region reached the caller's version in between, a later one would
+	// make the caller accept a history that nobody has compared with its own.
+	version := s.cfg.Exports.Version(req.GetRegion())
+	forked, err := s.compareHistory(caller, req, version)
+	if err != nil {
+		return err
+	}
 	return s.guard(stream.Context(), &watch{
 		server:  s,
 		region:  req.GetRegion(),
@@ -113,6 +120,7 @@ func (s *Server) Watch(req *pb.WatchRequest, stream grpc.ServerStreamingServer[p
 		stream:  stream,
 		caller:  caller,
 		epoch:   req.GetCallerEpoch(),
+		first:   version,
 		held:    VersionFromPB(req.GetFrom()),
 		full:    req.GetFull() || forked,
 	})
@@ -121,18 +129,27 @@ func (s *Server) Watch(req *pb.WatchRequest, stream grpc.ServerStreamingServer[p
 // compareHistory reports whether a caller's copy of the local region has forked from this replica's, so that no delta
 // applies to it. If the copy has forked or is ahead, this region may have been put back from an old copy of its data, which
 // Contradicted is told. Only callers from other regions that are still members count.
-func (s *Server) compareHistory(caller Caller, req *pb.WatchRequest) (forked bool) {
+//
+// A forked copy may be the only one that still has the lost changes, and a snapshot of the same epoch would overwrite it. So the
+// stream is refused until the new epoch has begun, before which the caller saves its copy. A caller that is ahead ends the
+// stream itself.
+func (s *Server) compareHistory(caller Caller, req *pb.WatchRequest, version catalog.Version) (forked bool, err error) {
 	region, held := req.GetRegion(), VersionFromPB(req.GetFrom())
 	if region != s.cfg.Region || caller.Region == region || s.cfg.Removed(caller.Region, req.GetCallerEpoch()) {
-		return false
+		return false, nil
 	}
 	if d, ok := s.cfg.Exports.(digester); ok {
 		forked = d.forkedAt(region, held, req.GetDigest())
 	}
-	if forked || held.Compare(s.cfg.Exports.Version(region)) > 0 {
-		s.cfg.Contradicted(caller.Region, held, forked)
+	if !forked && held.Compare(version) <= 0 {
+		return false, nil
 	}
-	return forked
+	if examined := s.cfg.Contradicted(caller.Region, held, forked); examined && forked {
+		return true, status.Errorf(codes.Unavailable,
+			"region %q has other records at version %s: its data directory was put back from a copy, and it is about to start a new epoch",
+			region, held)
+	}
+	return forked, nil
 }
 
 // admit authorizes a request.

@@ -27,6 +27,7 @@ type watch struct {
 	stream  grpc.ServerStreamingServer[pb.WatchEvent]
 	caller  Caller
 	epoch   uint64          // the epoch of the caller's region
+	first   catalog.Version // the region's version when the stream was admitted
 	held    catalog.Version // the consumer's version once it has received all sent events
 	full    bool            // a snapshot must be sent next
 	sent    atomic.Int64    // events sent
@@ -98,7 +99,7 @@ func (w *watch) send(e *pb.WatchEvent) error {
 func (w *watch) hello() error {
 	return w.send(&pb.WatchEvent{Event: &pb.WatchEvent_Hello{Hello: &pb.Hello{
 		Region:  w.region,
-		Version: VersionToPB(w.server.cfg.Exports.Version(w.region)),
+		Version: VersionToPB(w.first),
 		Replica: w.server.cfg.Replica,
 		Relayed: w.relayed,
 
