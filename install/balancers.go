@@ -18,12 +18,9 @@ import (
 )
 
 var (
-	codeNoBalancer = problem.DeclareForCluster("no-balancer", problem.Error, "Load balancer is missing",
-		"A LoadBalancer Service is missing, or has no port for a pod.")
-	codeBalancerPending = problem.DeclareForCluster("balancer-pending", problem.Error|problem.Warning, "Load balancer has no address",
-		"A LoadBalancer Service has no address.")
-	codeBalancerUnused = problem.DeclareForCluster("balancer-unused", problem.Warning, "Load balancer is unused",
-		"No replica or gateway uses a LoadBalancer Service.")
+	codeNoBalancer      = problem.Installation.Declare("no-balancer", problem.Error, "Load balancer is missing")
+	codeBalancerPending = problem.Installation.Declare("balancer-pending", problem.Error|problem.Warning, "Load balancer has no address")
+	codeBalancerUnused  = problem.Installation.Declare("balancer-unused", problem.Warning, "Load balancer is unused")
 )
 
 // balancerFacts compare the replicas' LoadBalancer Services with those that the installation needs, for check and join.
@@ -146,7 +143,7 @@ func (b *balancerFacts) examine(l *problemList) {
 	switch {
 	case !b.expose.UsesLoadBalancer():
 	case b.sharedServiceDefect() != "":
-		l.noteIn(checksAddresses, severe, codeNoBalancer,
+		l.note(severe, codeNoBalancer,
 			fmt.Sprintf("the Service %s of type LoadBalancer, with a port for each of %d pods", pod.SharedService, b.replicas),
 			b.sharedServiceDefect(), b.at.Reinstall())
 	case b.expose == pod.ByLoadBalancer && (len(b.addresses) < b.replicas || len(b.missing) > 0):
@@ -154,7 +151,7 @@ func (b *balancerFacts) examine(l *problemList) {
 		if len(b.missing) > 0 {
 			found = "no Service named " + strings.Join(b.missing, ", ")
 		}
-		l.noteIn(checksAddresses, severe, codeNoBalancer, fmt.Sprintf("Services of type LoadBalancer for each of %d pods", b.replicas),
+		l.note(severe, codeNoBalancer, fmt.Sprintf("Services of type LoadBalancer for each of %d pods", b.replicas),
 			found, b.at.Reinstall())
 	default:
 		for _, name := range slices.Sorted(maps.Keys(b.addresses)) {
@@ -163,7 +160,7 @@ func (b *balancerFacts) examine(l *problemList) {
 				if lacks := b.lacks[name]; lacks != "" {
 					found = "its load balancer has yet to " + lacks
 				}
-				l.noteIn(checksAddresses, severe, codeBalancerPending, "Service "+name+" with an external address", found,
+				l.note(severe, codeBalancerPending, "Service "+name+" with an external address", found,
 					"see "+b.at.KubectlInNamespace("describe service "+name)+"; a cluster without a load balancer controller needs "+
 						b.at.ExposeSetting("hostport")+" or pod")
 			}
@@ -173,7 +170,7 @@ func (b *balancerFacts) examine(l *problemList) {
 
 func (b *balancerFacts) examineUnused(l *problemList) {
 	if len(b.unused) > 0 {
-		l.noteIn(checksAddresses, warning, codeBalancerUnused, "Services of type LoadBalancer only for the pods that use them",
+		l.note(warning, codeBalancerUnused, "Services of type LoadBalancer only for the pods that use them",
 			"no pod uses "+strings.Join(b.unused, ", ")+", which may cost money",
 			b.at.KubectlInNamespace("delete service "+strings.Join(b.unused, " ")))
 	}

@@ -20,14 +20,12 @@ import (
 )
 
 var (
-	codeDNSZone = problem.DeclareForCluster("dns-zone", problem.Error|problem.Warning|problem.Info, "Cluster DNS does not forward the zone",
-		"The cluster's DNS does not [forward the zone](../clients/cluster-dns.md) to federator, or a pod cannot resolve a name in it.")
-	codeDNSCorefile = problem.DeclareForCluster("dns-corefile", problem.Error, "Corefile is invalid",
-		"CoreDNS cannot load its Corefile, so its pods will fail when they restart.")
-	codeDNSNodeLocal = problem.DeclareForCluster("dns-node-local", problem.Info, "NodeLocal DNSCache needs a rule",
-		"Pods use [NodeLocal DNSCache](../clients/cluster-dns.md#nodelocal-dnscache), which needs a rule of its own.")
-	codeDNSUnknown = problem.DeclareForCluster("dns-unknown", problem.Warning, "Cluster DNS was not checked",
-		"The configuration of the cluster's DNS is not known or not readable, and no pod could try a name.")
+	codeDNSZone = problem.ClusterDNS.Declare("dns-zone", problem.Error|problem.Warning|problem.Info,
+		"Cluster DNS does not forward the zone", problem.See("../clients/cluster-dns.md"))
+	codeDNSCorefile  = problem.ClusterDNS.Declare("dns-corefile", problem.Error, "Corefile is invalid")
+	codeDNSNodeLocal = problem.ClusterDNS.Declare("dns-node-local", problem.Info, "NodeLocal DNSCache needs a rule",
+		problem.See("../clients/cluster-dns.md#nodelocal-dnscache"))
+	codeDNSUnknown = problem.ClusterDNS.Declare("dns-unknown", problem.Warning, "Cluster DNS was not checked")
 )
 
 // lookup is the result of resolving a name of the zone in a pod. It is zero if that could not be tried.
@@ -81,7 +79,7 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 	install := "run " + at.Federator("dns install", "")
 	expected := "the cluster's DNS to forward " + zone + " to federator"
 	note := func(severity, found, action string) {
-		l.noteIn(checksDNS, severity, codeDNSZone, expected, found, action)
+		l.note(severity, codeDNSZone, expected, found, action)
 	}
 	if f.examineCorefile(l, at, zone) {
 		return
@@ -97,7 +95,7 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 	case configErr != nil && f.lookup.failure != "":
 		note(severe, f.lookup.failure, configErr.Error())
 	case configErr != nil && !f.lookup.resolved:
-		l.noteIn(checksDNS, warning, codeDNSUnknown, expected, "that cannot be verified: "+configErr.Error(),
+		l.note(warning, codeDNSUnknown, expected, "that cannot be verified: "+configErr.Error(),
 			"in a pod, run: nslookup -type=TXT dns-version."+zone)
 	case configErr != nil: // names resolve, so the configuration does not matter
 	case !hasAnyRule && !f.lookup.resolved:
@@ -118,7 +116,7 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 	case outdated && hasAnyRule:
 		note(warning, "a forwarding rule that differs from the one that federator writes", install+" again")
 	case f.needsNodeLocalRule() && !f.lookup.resolved:
-		l.noteIn(checksDNS, info, codeDNSNodeLocal, "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])
+		l.note(info, codeDNSNodeLocal, "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])
 	}
 }
 
@@ -142,7 +140,7 @@ func (f *DNSFacts) examineCorefile(l *problemList, at installed.Target, zone str
 	default:
 		return false
 	}
-	l.noteIn(checksDNS, severe, codeDNSCorefile, "a Corefile that CoreDNS can load", found+effect, action)
+	l.note(severe, codeDNSCorefile, "a Corefile that CoreDNS can load", found+effect, action)
 	return true
 }
 

@@ -20,8 +20,7 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-var codeGatewayPod = problem.DeclareForCluster("gateway-pod", problem.Error|problem.Warning, "Gateway pods are not ready",
-	"Gateways are not ready, cannot be created, or are scaled to zero.")
+var codeGatewayPod = problem.Installation.Declare("gateway-pod", problem.Error|problem.Warning, "East-west gateway pods are not ready")
 
 const (
 	// gatewayName is the name of every object of the gateways.
@@ -159,22 +158,22 @@ func (g *gatewayFacts) examine(l *problemList, replicas int, at installed.Target
 	}
 	switch {
 	case replicas == 0:
-		l.noteIn(checksPods, warning, codeGatewayPod, "at least one gateway", "Deployment "+gatewayName+" is scaled to zero",
+		l.note(warning, codeGatewayPod, "at least one gateway", "Deployment "+gatewayName+" is scaled to zero",
 			at.ViaChart("", at.Federator("install", "--gateway-replicas 2")))
 	case g.Refusal != "":
-		l.noteIn(checksPods, severity, codeGatewayPod, fmt.Sprintf("%d pods of Deployment %s", replicas, gatewayName),
+		l.note(severity, codeGatewayPod, fmt.Sprintf("%d pods of Deployment %s", replicas, gatewayName),
 			g.Refusal, "see "+at.KubectlInNamespace("describe deployment "+gatewayName))
 	}
 	for _, p := range g.unready {
-		l.noteIn(checksPods, severity, codeGatewayPod, "pod "+p.Name+" ready", cmp.Or(p.waitingFor(), "it is not ready"),
+		l.note(severity, codeGatewayPod, "pod "+p.Name+" ready", cmp.Or(p.waitingFor(), "it is not ready"),
 			"see "+at.KubectlInNamespace("describe pod "+p.Name)+" and "+at.KubectlInNamespace("logs "+p.Name+" --all-containers"))
 	}
 	switch {
 	case g.hostPort: // needs no load balancer
 	case !g.hasBalancer:
-		l.noteIn(checksAddresses, severe, codeNoBalancer, "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", at.Reinstall())
+		l.note(severe, codeNoBalancer, "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", at.Reinstall())
 	case g.balancerLacks != "":
-		l.noteIn(checksAddresses, severe, codeBalancerPending, "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
+		l.note(severe, codeBalancerPending, "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
 			"see "+at.KubectlInNamespace("describe service "+gatewayName)+"; a cluster without a load balancer controller needs "+at.ExposeSetting("hostport"))
 	}
 }

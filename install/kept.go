@@ -14,9 +14,8 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-var codeKeptVolumes = problem.DeclareForCluster("kept-volumes", problem.Error|problem.Warning, "Volumes of an earlier installation remain",
-	"The [volumes of an earlier installation](installation.md#volumes-of-an-earlier-installation) will be resumed, or they "+
-		"override its settings.")
+var codeKeptVolumes = problem.Installation.Declare("kept-volumes", problem.Error|problem.Warning,
+	"Volumes of an earlier installation remain", problem.See("installation.md#volumes-of-an-earlier-installation"))
 
 // keptVolumes returns the claims that have outlived their StatefulSet, for example after helm uninstall. A replica that starts
 // on such a volume keeps its trust domain, region, cluster and network, whatever the new installation says.

@@ -13,12 +13,10 @@ import (
 )
 
 var (
-	codeNetwork = problem.DeclareForCluster("network", problem.Error, "Network differs from the installed one",
-		"`--network` differs from the network in which the cluster is installed.")
-	codeNoGateway = problem.DeclareForCluster("no-gateway", problem.Error|problem.Warning, "Network has no gateway",
-		"The clusters are in different networks, and one of those has no gateway.")
-	codePodAddresses = problem.DeclareForCluster("pod-addresses", problem.Warning, "Pod addresses are unreachable from another network",
-		"The clusters are in different networks, but the replicas of one use `--expose pod`.")
+	codeNetwork      = problem.Installation.Declare("network", problem.Error, "Network differs from the installed one")
+	codeNoGateway    = problem.Installation.Declare("no-gateway", problem.Error|problem.Warning, "Network has no gateway")
+	codePodAddresses = problem.Installation.Declare("pod-addresses", problem.Warning,
+		"Pod addresses are unreachable from another network")
 )
 
 // networkAnnotation holds the network in the pod template of the replicas. Manifests that were built with kustomize lack it.

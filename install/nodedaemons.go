@@ -21,8 +21,8 @@ import (
 	"github.com/federator/federator/node/daemon"
 )
 
-var codeNodeDaemon = problem.DeclareForCluster("node-daemon", problem.Warning, "Node daemon is not running",
-	"[The node daemon](installation.md#the-node-daemon) does not run on a node, or reaches no replica.")
+var codeNodeDaemon = problem.Installation.Declare("node-daemon", problem.Warning, "Node daemon is not running",
+	problem.See("installation.md#the-node-daemon"))
 
 const nodeDaemonSelector = "app.kubernetes.io/name=" + kubenames.NodeDaemon
 
@@ -106,9 +106,9 @@ func disconnectedBy(log []byte) (cause string) {
 }
 
 // Examine implements [installed.Snapshot].
-func (d *nodeDaemons) Examine(facts *installed.Facts) []feature.Examination {
+func (d *nodeDaemons) Examine(facts *installed.Facts) []feature.Problem {
 	const expected = "a working pod of the DaemonSet " + kubenames.NodeDaemon + " on every node"
-	e := feature.Examination{Name: checksPods}
+	var e feature.Problems
 	switch {
 	case apierrors.IsNotFound(d.unseen):
 		e.Note(warning, codeNodeDaemon, expected, "no such DaemonSet", facts.Reinstall())
@@ -127,7 +127,7 @@ func (d *nodeDaemons) Examine(facts *installed.Facts) []feature.Examination {
 	for _, fault := range faults[:min(len(faults), installed.MaxProblems)] {
 		e.Note(warning, codeNodeDaemon, expected, "on "+brief.List(byFault[fault], installed.MaxNamed)+", "+fault[0], fault[1])
 	}
-	return []feature.Examination{e}
+	return e
 }
 
 // faultOf says why the daemon does not work on a node, and what to do. Both are empty if it does.

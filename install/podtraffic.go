@@ -20,8 +20,8 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-var codePodsUnreachable = problem.DeclareForCluster("pods-unreachable", problem.Error|problem.Warning, "Pods cannot reach the other cluster",
-	"The pods of two clusters in one network [cannot connect to each other](installation.md#the-network-test).")
+var codePodsUnreachable = problem.Installation.Declare("pods-unreachable", problem.Error|problem.Warning,
+	"Pods cannot reach the other cluster", problem.See("installation.md#the-network-test"))
 
 // podTrafficTimeout limits the whole test, including the time to start its programs in the pods.
 const podTrafficTimeout = connectiontest.Timeout + 20*time.Second

@@ -8,39 +8,27 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog/raftprotocol"
+	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/pod"
 )
 
 var (
-	codeIsolated = problem.DeclareForCluster("isolated", problem.Error|problem.Warning, "No other region is reachable",
-		"The region cannot reach any other region. It can still admit and remove regions if it is the authority region.")
-	codeNodesOverlap = problem.DeclareForCluster("nodes-overlap", problem.Error, "Node addresses overlap",
-		"Two clusters of one [network](../install/networks.md#on-kubernetes) use the same node addresses.")
-	codePodsOverlap = problem.DeclareForCluster("pods-overlap", problem.Error|problem.Warning, "Pod networks overlap",
-		"Two clusters of one [network](../install/networks.md#on-kubernetes) use the same pod CIDRs.")
-	codeSameCluster = problem.DeclareForCluster("same-cluster", problem.Error, "Both contexts are the same cluster",
-		"Two contexts point to the same cluster.")
-	codeRegion = problem.DeclareForCluster("region", problem.Error, "Region differs from the installed one",
-		"`--region` differs from the installed name.")
-	codeClusterName = problem.DeclareForCluster("cluster-name", problem.Error, "Cluster name differs from the installed one",
-		"`--cluster` differs from the installed name.")
-	codeRegionTaken = problem.DeclareForCluster("region-taken", problem.Error, "Region name is taken",
-		"The region exists, and `--to` is not one of its clusters.")
-	codeClusterTaken = problem.DeclareForCluster("cluster-taken", problem.Error, "Cluster name is taken",
-		"Another cluster already uses the cluster's name.")
-	codeOtherFederation = problem.DeclareForCluster("other-federation", problem.Error, "Cluster is in another federation",
-		"The cluster belongs to another federation.")
-	codeFoundsItself = problem.DeclareForCluster("founds-itself", problem.Error, "Cluster creates its own federation",
-		"The cluster is configured to create its own federation.")
-	codeRegionRemoved = problem.DeclareForCluster("region-removed", problem.Error, "Region was removed",
-		"The cluster's disks belong to a region that was removed.")
-	codeOtherToken = problem.DeclareForCluster("other-token", problem.Error, "Cluster has another join token",
-		"The cluster has a join token that this command did not create.")
-	codeImage    = problem.DeclareForCluster("image", problem.Warning, "Images differ", "The clusters run different images.")
-	codeProtocol = problem.DeclareForCluster("protocol", problem.Error, "Releases are incompatible",
-		"The clusters run incompatible releases.")
+	codeNodesOverlap = problem.Installation.Declare("nodes-overlap", problem.Error, "Node addresses overlap",
+		problem.See("../install/networks.md#on-kubernetes"))
+	codePodsOverlap = problem.Installation.Declare("pods-overlap", problem.Error|problem.Warning, "Pod networks overlap",
+		problem.See("../install/networks.md#on-kubernetes"))
+	codeSameCluster     = problem.Installation.Declare("same-cluster", problem.Error, "Both contexts are the same cluster")
+	codeRegion          = problem.Installation.Declare("region", problem.Error, "Region differs from the installed one")
+	codeClusterName     = problem.Installation.Declare("cluster-name", problem.Error, "Cluster name differs from the installed one")
+	codeRegionTaken     = problem.Installation.Declare("region-taken", problem.Error, "Region name is taken")
+	codeClusterTaken    = problem.Installation.Declare("cluster-taken", problem.Error, "Cluster name is taken")
+	codeOtherFederation = problem.Installation.Declare("other-federation", problem.Error, "Cluster is in another federation")
+	codeFoundsItself    = problem.Installation.Declare("founds-itself", problem.Error, "Cluster creates its own federation")
+	codeOtherToken      = problem.Installation.Declare("other-token", problem.Error, "Cluster has another join token")
+	codeImage           = problem.Installation.Declare("image", problem.Warning, "Clusters run different images")
+	codeProtocol        = problem.Installation.Declare("protocol", problem.Error, "Releases are incompatible")
 )
 
 // Wanted holds the requested settings of the joining cluster.
@@ -100,11 +88,11 @@ func (f *Facts) examineInviter(l *problemList) {
 		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none",
 			"create the federation there first: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
 	case f.Agent == nil: // no replica has returned its status, and f.Silent says why
-		l.noteIn(checksPods, severe, codeAgentSilent, "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
+		l.note(severe, codeAgentSilent, "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
 	case !f.Agent.GetReady():
 		l.note(severe, codeAgentNotReady, "a replica that is ready", "it waits for "+strings.Join(f.Agent.GetWaitingFor(), "; "), f.at().Federator("check", ""))
 	case f.Ready < f.Replicas:
-		l.noteIn(checksPods, warning, codeReplicas, fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprint(f.Ready), f.at().Federator("check", ""))
+		l.note(warning, codeReplicas, fmt.Sprintf("%d pods that are ready", f.Replicas), fmt.Sprint(f.Ready), f.at().Federator("check", ""))
 	}
 }
 
@@ -123,7 +111,7 @@ func (f *Facts) examineIsolation(l *problemList, lacksVotes bool) {
 	default:
 		severity = warning
 	}
-	l.note(severity, codeIsolated, "a region that can reach the other regions", "all other regions are unreachable from there", action)
+	l.note(severity, feature.CodeIsolated, "a region that can reach the other regions", "all other regions are unreachable from there", action)
 }
 
 func (f *Facts) takeoverAdvice() string {
@@ -151,14 +139,14 @@ func (f *Facts) examineJoiner(l *problemList, to *Facts, w Wanted) {
 			"a cluster can belong to only one federation; remove it from that one first: "+
 				f.at().Removal("CLUSTER")+", where CLUSTER is another cluster of "+memberOf)
 	case (memberOf != "" || pausedWithData) && to.removed(f.Region):
-		l.note(severe, codeRegionRemoved, "a region of "+to.trustDomain(),
+		l.note(severe, feature.CodeRegionRemoved, "a region of "+to.trustDomain(),
 			"region "+f.Region+" was removed from it, and this cluster's disks still hold that region's data",
 			f.at().Removal(to.Context)+", then install it and join again")
 	case memberOf == "" && f.Founding != "" && !f.Founded: // it is configured to create a trust domain, and has not done so yet
 		l.note(severe, codeFoundsItself, "a cluster that is waiting to join",
 			"its ConfigMap "+pod.InitName+" tells it to create the trust domain "+f.Founding, f.at().DropFounding())
 	case memberOf == "" && f.Replicas == 0:
-		l.noteIn(checksPods, severe, codePaused, "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
+		l.note(severe, codePaused, "at least one pod", "the StatefulSet is scaled to zero", f.at().Resume())
 	case memberOf == "" && f.Secret != nil && f.Secret.TrustDomain == "": // join records the trust domain on its own Secrets
 		l.note(severe, codeOtherToken, "no Secret "+pod.JoinSecret(firstPod), "the Secret exists, and this command did not create it",
 			"if nobody else is joining this cluster: "+f.at().KubectlInNamespace("delete secret "+pod.JoinSecret(firstPod)))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/problem"
 )
 
 var now = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
@@ -435,7 +436,7 @@ func TestExamineProblems(t *testing.T) {
 			t.Errorf("%s: expected %v, found %v", name, test.want, problems)
 		}
 		for _, p := range problems {
-			if p.GetSubject() != "context a" || !slices.Contains(Checked(), p.GetCheck()) {
+			if p.GetSubject() != "context a" || !slices.Contains(problem.OfClusters(), p.GetCheck()) {
 				t.Errorf("%s: expected a problem of context a from a known check, found %v", name, p)
 			}
 			if p.GetExpected() == "" || p.GetFound() == "" || p.GetAction() == "" {

@@ -25,12 +25,11 @@ import (
 )
 
 var (
-	codeGatewayCRDs = problem.DeclareForCluster("gateway-crds", problem.Warning, "Gateway API CRDs are missing",
-		"A ServiceExport opts in to [routes](../mesh/routes.md#routes-in-kubernetes), but the CRDs of the Gateway API are missing.")
-	codeNotAccepted = problem.DeclareForCluster("not-accepted", problem.Error|problem.Warning, "Route or policy is not accepted",
-		"The status of a route or a policy says that it is not accepted.")
-	codeOverruled = problem.DeclareForCluster("overruled", problem.Warning, "Another policy overrules a rule",
-		"The status of an AccessPolicy or an EgressPolicy says that a [final default](../mesh/defaults.md) overrules one of its rules.")
+	codeGatewayCRDs = problem.ClusterRoutes.Declare("gateway-crds", problem.Warning, "Gateway API CRDs are missing",
+		problem.See("../mesh/routes.md#routes-in-kubernetes"))
+	codeNotAccepted = problem.ClusterRoutes.Declare("not-accepted", problem.Error|problem.Warning, "Route or policy is not accepted")
+	codeOverruled   = problem.ClusterRoutes.Declare("overruled", problem.Warning, "Another policy overrules a rule",
+		problem.See("../mesh/defaults.md"))
 )
 
 // routeFacts are what the check command finds in the statuses of a cluster's routes and policies.
@@ -164,8 +163,8 @@ func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 }
 
 // Examine reports these problems. The replicas' own checks cannot, because a rejected object never reaches the federation.
-func (f routeFacts) Examine(facts *installed.Facts) []feature.Examination {
-	e := feature.Examination{Name: checksRoutes}
+func (f routeFacts) Examine(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	if names := f.withoutAPI; len(names) > 0 {
 		e.Note(warning, codeGatewayCRDs, "the CustomResourceDefinitions of the Gateway API",
 			"none, although these ServiceExports opt in to routes: "+brief.List(names, installed.MaxNamed),
@@ -189,5 +188,5 @@ func (f routeFacts) Examine(facts *installed.Facts) []feature.Examination {
 		e.Note(warning, codeOverruled, fmt.Sprintf("all rules of %s/%s/%s to apply", kind, o.namespace, o.name), o.why,
 			"remove the rule, or ask an admin to allow those calls; see "+facts.Kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
 	}
-	return []feature.Examination{e}
+	return e
 }

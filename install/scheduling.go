@@ -25,14 +25,11 @@ import (
 )
 
 var (
-	codeNodes = problem.DeclareForCluster("nodes", problem.Error|problem.Warning, "Too few nodes have room",
-		"Too few nodes can run a replica, so the pods [would never start](#scheduling-checks).")
-	codeStorage = problem.DeclareForCluster("storage", problem.Error, "No storage is available",
-		"The pods would get no volumes, for example because there is no default StorageClass.")
-	codeQuota = problem.DeclareForCluster("quota", problem.Error, "Quota would reject the pods",
-		"A ResourceQuota would reject the pods or the load balancers.")
-	codeNoPrometheusOperator = problem.DeclareForCluster("no-prometheus-operator", problem.Error, "Prometheus Operator is missing",
-		"`--service-monitor` was passed, but the cluster has no ServiceMonitor kind.")
+	codeNodes = problem.Installation.Declare("nodes", problem.Error|problem.Warning, "Too few nodes have room for the pods",
+		problem.See("#scheduling-checks"))
+	codeStorage              = problem.Installation.Declare("storage", problem.Error, "Replicas would get no volumes")
+	codeQuota                = problem.Installation.Declare("quota", problem.Error, "Quota would reject the pods")
+	codeNoPrometheusOperator = problem.Installation.Declare("no-prometheus-operator", problem.Error, "Prometheus Operator is missing")
 )
 
 const (
@@ -113,7 +110,7 @@ func Unschedulable(ctx context.Context, c *laptop.Cluster, f *Facts, manifests [
 		t.examineNodes(ctx, c, l, nodes.Items)
 		t.examineGatewayNodes(ctx, c, l, nodes.Items)
 		if pod.Exposure(t.expose).UsesLoadBalancer() && !mayHaveBalancers(ctx, c, nodes.Items) {
-			l.noteIn(checksAddresses, warning, codeBalancerPending, "a controller for Services of type LoadBalancer",
+			l.note(warning, codeBalancerPending, "a controller for Services of type LoadBalancer",
 				"no sign of one: no node belongs to a cloud provider, and no such Service has an address",
 				"no action is needed if one is installed; otherwise the replicas never start: install one, such as MetalLB, or use --expose hostport or pod")
 		}

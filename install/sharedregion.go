@@ -19,10 +19,10 @@ import (
 // A cluster shares a region if it joins under the region's name, through a cluster of that region.
 
 var (
-	codeTooFar = problem.DeclareForCluster("too-far", problem.Error, "Cluster is too far from its region",
-		"The round-trip time to the region's other cluster is above [the limit within a region](../operate/clusters.md#one-region-or-two).")
-	codeSameCloudRegion = problem.DeclareForCluster("same-cloud-region", problem.Warning, "Two regions are in one cloud region",
-		"The cluster becomes [a region of its own](../operate/clusters.md#one-region-or-two), although a member runs in the same cloud region.")
+	codeTooFar = problem.Installation.Declare("too-far", problem.Error, "Cluster is too far from its region",
+		problem.See("../operate/clusters.md#one-region-or-two"))
+	codeSameCloudRegion = problem.Installation.Declare("same-cloud-region", problem.Warning, "Two regions are in one cloud region",
+		problem.See("../operate/clusters.md#one-region-or-two"))
 )
 
 // replicasOf returns the members in one cluster, as the cluster's replica knows them.

@@ -13,8 +13,7 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-var codeLinked = problem.DeclareForCluster("linked", problem.Error, "Cluster is still linked",
-	"`uninstall` was run without `--from`, but the cluster is linked to other regions, or no replica responds to rule that out.")
+var codeLinked = problem.Installation.Declare("linked", problem.Error, "Cluster is still linked")
 
 // Uninstall deletes federator from a cluster that is not linked to any other region. For a
 // linked cluster, use [Unlink], which removes its region from the federation first.

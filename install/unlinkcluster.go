@@ -24,12 +24,10 @@ import (
 // pods stop. A replica that another one has removed does not join again by itself.
 
 var (
-	codeNoQuorum = problem.DeclareForCluster("no-quorum", problem.Error, "Region has no leader",
-		"A cluster cannot be removed from a region [without a quorum](../operate/clusters.md#a-cluster-is-lost).")
-	codeOnlyCopy = problem.DeclareForCluster("only-copy", problem.Warning, "Policies exist only in this cluster",
-		"Some policies or routes stop applying when the cluster is removed, because no other cluster has them.")
-	codeFewRemain = problem.DeclareForCluster("few-remain", problem.Warning, "Few replicas remain",
-		"Without the cluster, its region has fewer than three replicas.")
+	codeNoQuorum = problem.Installation.Declare("no-quorum", problem.Error, "Region has no leader",
+		problem.See("../operate/clusters.md#a-cluster-is-lost"))
+	codeOnlyCopy  = problem.Installation.Declare("only-copy", problem.Warning, "Policies exist only in this cluster")
+	codeFewRemain = problem.Installation.Declare("few-remain", problem.Warning, "Few replicas remain")
 )
 
 // keepsRegion reports whether only a cluster leaves, and --from is another cluster of its region.

@@ -14,14 +14,10 @@ import (
 )
 
 var (
-	codeAuthority = problem.DeclareForCluster("authority", problem.Error, "Authority region cannot be removed",
-		"The region cannot be removed, because it is the authority region.")
-	codeOwnRegion = problem.DeclareForCluster("own-region", problem.Error, "Region cannot remove itself",
-		"The region cannot be removed, because it is the region of `--from`.")
-	codeOthers = problem.DeclareForCluster("others", problem.Error, "Region has replicas elsewhere",
-		"The region cannot be removed, because it has replicas outside this cluster.")
-	codeOnlyThere = problem.DeclareForCluster("only-there", problem.Warning, "Services run only in this region",
-		"Some services have healthy endpoints only in the region or cluster that is being removed.")
+	codeAuthority = problem.Installation.Declare("authority", problem.Error, "Authority region cannot be removed")
+	codeOwnRegion = problem.Installation.Declare("own-region", problem.Error, "Region cannot remove itself")
+	codeOthers    = problem.Installation.Declare("others", problem.Error, "Region has replicas elsewhere")
+	codeOnlyThere = problem.Installation.Declare("only-there", problem.Warning, "Services run only in this region")
 )
 
 // unlinkStep is what [Unlink.Run] does next to remove a region from the federation.

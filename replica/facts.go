@@ -40,7 +40,7 @@ func (f facts) RecentCalls() []policycheck.Call { return f.r.recentCalls() }
 // Certificates returns the state of the certificates of the replica and of its pods.
 func (f facts) Certificates() *issuer.Snapshot {
 	r := f.r
-	out := &issuer.Snapshot{Renewal: f.Renewal(), CA: r.rotator.Status(), InKubernetes: r.kube != nil}
+	out := &issuer.Snapshot{Renewal: f.Renewal(), CA: r.rotator.Status()}
 	for _, der := range r.keys.Source.Chain() {
 		if c, err := identity.ParseCertificate(der); err == nil {
 			out.Chain = append(out.Chain, c)

@@ -277,7 +277,7 @@ func (f *sizedFederation) runAnalyses() (check, whatIf time.Duration) {
 	problems := n.operatorServer().CheckLocal().GetProblems()
 	check = processCPU() - began
 	for _, p := range problems {
-		if code := p.GetCode(); code != "few-replicas" && code != "dns-off" {
+		if p.GetCode() != "few-replicas" {
 			f.t.Errorf("check reports %s for %s: %s", code, p.GetSubject(), p.GetFound())
 		}
 	}

@@ -2,9 +2,10 @@ package main
 
 import (
 	"regexp"
-	"strings"
+	"slices"
 	"testing"
 
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/test/support/manual"
 )
@@ -13,15 +14,22 @@ import (
 // program links every package that declares a problem.
 func TestTheReferenceOfProblemsIsCurrent(t *testing.T) {
 	const page = "../../docs/reference/problems.md"
-	manual.Generated(t, page, "replicas", problemList(problem.OfReplicas()), *update)
-	manual.Generated(t, page, "clusters", problemList(problem.OfClusters()), *update)
+	ofReplicas := func(k *problem.Kind) bool {
+		return k.Topic == problem.Connections || slices.Contains(problem.OfReplicas(), string(k.Topic))
+	}
+	manual.Generated(t, page, "replicas", problemList(lists.Filter(problem.All(), ofReplicas)), *update)
+	manual.Generated(t, page, "clusters", problemList(slices.DeleteFunc(problem.All(), ofReplicas)), *update)
 }
 
 // problemList lists each problem under the worst severity that it can have.
-func problemList(declared []problem.Declaration) string {
+func problemList(declared []*problem.Kind) string {
 	items := map[string]string{}
 	for _, d := range declared {
-		items[d.Severities.Names()[0]] += manual.Item("`"+d.Code+"`", d.Meaning)
+		text := d.Title
+		if d.Manual != "" {
+			text = "[" + d.Title + "](" + d.Manual + ")"
+		}
+		items[d.Severities.Worst()] += manual.Item("`"+d.Code+"`", text+".")
 	}
 	return "### Errors\n\n" + items["error"] + "\n### Warnings\n\n" + items["warning"] + "\n### Information\n\n" + items["info"]
 }
@@ -29,7 +37,7 @@ func problemList(declared []problem.Declaration) string {
 func TestProblemDeclarationsAreComplete(t *testing.T) {
 	code := regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`)
 	title := regexp.MustCompile("^[^.`]{5,60}$")
-	for _, d := range append(problem.OfReplicas(), problem.OfClusters()...) {
+	for _, d := range problem.All() {
 		if !code.MatchString(d.Code) {
 			t.Errorf("%q: want a code of lower-case words joined by hyphens", d.Code)
 		}
@@ -39,8 +47,12 @@ func TestProblemDeclarationsAreComplete(t *testing.T) {
 		if !title.MatchString(d.Title) {
 			t.Errorf("%s: got the title %q, want 5 to 60 characters without periods or backticks", d.Code, d.Title)
 		}
-		if !strings.HasSuffix(d.Meaning, ".") {
-			t.Errorf("%s: got the meaning %q, want it to end with a period", d.Code, d.Meaning)
+		for _, cause := range slices.Concat(d.Follows, d.HiddenBy) {
+			for _, name := range cause.Codes {
+				if problem.Lookup(name).Code == "" || name == d.Code {
+					t.Errorf("%s: got the cause %q, want the code of another problem", d.Code, name)
+				}
+			}
 		}
 	}
 }

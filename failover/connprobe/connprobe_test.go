@@ -109,7 +109,7 @@ func TestServerThatFailsItsTestRequestIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 		found := ""
-		for _, p := range (Findings{report}).Examine(nil)[0].Problems {
+		for _, p := range (Findings{report}).Examine(nil) {
 			found += p.Found
 		}
 		if !strings.HasPrefix(found, want) || strings.Contains(found, "status 500") != (want != "") {
@@ -162,7 +162,7 @@ func reportOf(failing ...string) Findings {
 }
 
 func subjectsOf(f Findings) (subjects []string) {
-	for _, p := range f.Examine(nil)[0].Problems {
+	for _, p := range f.Examine(nil) {
 		subjects = append(subjects, p.Severity+": "+p.Subject)
 	}
 	return subjects

@@ -14,17 +14,12 @@ import (
 )
 
 var (
-	codePortUnreachable = problem.Declare("port-unreachable", problem.Error|problem.Warning|problem.Info, "Healthy endpoints accept no connections",
-		"`check --probe` [could not connect](../operate/troubleshoot.md#the-name-resolves-but-the-connection-fails) to some endpoints, or from "+
-			"one region to another, or a test request failed.",
-		problem.HurtsAsError)
-	codeDNSUnreachable = problem.Declare("dns-unreachable", problem.Error|problem.Warning|problem.Info, "DNS address does not answer",
-		"`check --probe` got no DNS answer from a replica, or from the resolver of `--probe-resolver`.",
-		problem.HurtsAsWarning)
+	codePortUnreachable = problem.Connections.Declare("port-unreachable", problem.Error|problem.Warning|problem.Info,
+		"Healthy endpoints accept no connections",
+		problem.See("../operate/troubleshoot.md#the-name-resolves-but-the-connection-fails"), problem.Has(problem.HurtsAsError))
+	codeDNSUnreachable = problem.Connections.Declare("dns-unreachable", problem.Error|problem.Warning|problem.Info,
+		"DNS address does not answer", problem.Has(problem.HurtsAsWarning))
 )
-
-// Check names the examination in the output of check.
-const Check = "connections and DNS queries from each region"
 
 // ofReplicasOnly says what a failure does not prove.
 const ofReplicasOnly = ". This proves only that a replica cannot connect. If your firewalls admit just the clients, " +
@@ -34,7 +29,7 @@ const ofReplicasOnly = ". This proves only that a replica cannot connect. If you
 type Findings struct{ *connprobepb.Report }
 
 // Examine implements [feature.Snapshot]. It needs no facts.
-func (f Findings) Examine(*feature.Facts) []feature.Examination {
+func (f Findings) Examine(*feature.Facts) []feature.Problem {
 	blocked := f.blockedPairs()
 	problems := slices.Concat(f.pairProblems(blocked), f.endpointProblems(blocked), f.dnsProblems())
 	if len(f.GetGaps()) > 0 {
@@ -52,7 +47,7 @@ func (f Findings) Examine(*feature.Facts) []feature.Examination {
 		}
 		problems = append(problems, p)
 	}
-	return []feature.Examination{{Name: Check, Problems: problems}}
+	return problems
 }
 
 // nothingTried begins the gap of a whole region.

@@ -13,8 +13,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeResolver = problem.Declare("resolver-misconfigured", problem.Error|problem.Warning, "Resolver harms its clients",
-	"The resolver of `check --probe --probe-resolver` forwards the zone, but [fails a test](../clients/dns.md#test-a-resolver).")
+var codeResolver = problem.Connections.Declare("resolver-misconfigured", problem.Error|problem.Warning, "Resolver harms its clients",
+	problem.See("../clients/dns.md#test-a-resolver"))
 
 const (
 	// uncachedQueries are enough to reach a dead replica, if the resolver takes turns among three.
@@ -69,9 +69,8 @@ func (r Resolver) Try(ctx context.Context) ResolverReport {
 }
 
 // Examine implements [feature.Snapshot]. It needs no facts.
-func (r ResolverReport) Examine(*feature.Facts) []feature.Examination {
-	var problems []feature.Problem
-	add := func(code problem.Code, severity, expected, found string) *feature.Problem {
+func (r ResolverReport) Examine(*feature.Facts) (problems []feature.Problem) {
+	add := func(code *problem.Kind, severity, expected, found string) *feature.Problem {
 		problems = append(problems, feature.Problem{
 			Severity: severity, Code: code, Subject: "resolver " + r.Address, Expected: expected, Found: found,
 			Affects: feature.OfRegion(r.Region),
@@ -105,7 +104,7 @@ func (r ResolverReport) Examine(*feature.Facts) []feature.Examination {
 	if r.Uncached != "" {
 		r.blameReplicas(add(codeResolver, feature.Warning, "it answers every query within a second, also while a replica is down", r.Uncached))
 	}
-	return []feature.Examination{{Name: Check, Problems: problems}}
+	return problems
 }
 
 const configureResolver = "configure it as this command prints it, for example: federator dns config unbound"

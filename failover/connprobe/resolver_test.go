@@ -14,7 +14,7 @@ func TestResolverReportAdvisesByTheCause(t *testing.T) {
 	for name, c := range map[string]struct {
 		replicas Findings
 		report   ResolverReport
-		code     problem.Code
+		code     *problem.Kind
 		action   string
 	}{
 		"slow":                     {up, ResolverReport{Uncached: timedOut}, codeResolver, "dns config"},
@@ -25,7 +25,7 @@ func TestResolverReportAdvisesByTheCause(t *testing.T) {
 		"denies this machine":      {up, ResolverReport{Forwarding: answeredRefused}, codeDNSUnreachable, "access-control"},
 	} {
 		c.report.MayLackReplicas = c.replicas.LacksNameServers()
-		found := c.report.Examine(nil)[0].Problems
+		found := c.report.Examine(nil)
 		if len(found) != 1 || found[0].Code != c.code || !strings.Contains(found[0].Action, c.action) {
 			t.Errorf("%s: found %+v", name, found)
 		}
@@ -35,7 +35,7 @@ func TestResolverReportAdvisesByTheCause(t *testing.T) {
 func TestFindingsBlameTheZoneForREFUSED(t *testing.T) {
 	for failure, want := range map[string]string{answeredRefused: "set the same zone", timedOut: "open that port"} {
 		query := &connprobepb.Query{From: "b", By: "b0", Region: "a", Replica: "a0", Failure: failure}
-		found := Findings{&connprobepb.Report{Queries: []*connprobepb.Query{query}}}.Examine(nil)[0].Problems
+		found := Findings{&connprobepb.Report{Queries: []*connprobepb.Query{query}}}.Examine(nil)
 		if len(found) != 1 || !strings.HasPrefix(found[0].Action, want) {
 			t.Errorf("%s: found %+v", failure, found)
 		}

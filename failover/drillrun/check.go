@@ -17,15 +17,13 @@ import (
 )
 
 var (
-	codeDrillRunning = problem.Declare("drill-running", problem.Info, "Drill is running", "A [drill](../failover/drills.md) is running.")
-	codeDrillAborted = problem.Declare("drill-aborted", problem.Warning, "Drill failed or was aborted",
-		"A drill was aborted or could not be carried out in the last hour.")
-	codeDrillSetAside = problem.Declare("drill-set-aside", problem.Warning, "Services ignore a drill",
-		"Some services ignore a running drill because of a safety rule.")
-	codeGateMissing = problem.Declare("gate-missing", problem.Warning, "Drill gate does not exist",
-		"A policy requires a [gate](../failover/schedule-drills.md#gates) that does not exist, so drills of its services cannot start.")
-	codeScheduleCannotRun = problem.Declare("schedule-cannot-run", problem.Warning, "Scheduled drill cannot start",
-		"A [scheduled drill](../failover/schedule-drills.md#schedule-drills) could not start if it were due now.")
+	codeDrillAborted = problem.Failover.Declare("drill-aborted", problem.Warning, "Drill failed or was aborted",
+		problem.EndsAfter(time.Hour))
+	codeDrillSetAside = problem.Failover.Declare("drill-set-aside", problem.Warning, "Services ignore a drill")
+	codeGateMissing   = problem.Failover.Declare("gate-missing", problem.Warning, "Drill gate does not exist",
+		problem.See("../failover/schedule-drills.md#gates"))
+	codeScheduleCannotRun = problem.Failover.Declare("schedule-cannot-run", problem.Warning, "Scheduled drill cannot start",
+		problem.See("../failover/schedule-drills.md#schedule-drills"))
 )
 
 // Snapshot has the drills and gates of one moment. Schedules are among the objects of the facts.
@@ -35,12 +33,8 @@ type Snapshot struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	return []feature.Examination{
-		{Name: "drills", Area: feature.Changes, Problems: s.checkDrills(facts)},
-		{Name: "drill gates", Area: feature.Schedules, Problems: s.checkGates(facts)},
-		{Name: "scheduled drills", Area: feature.Schedules, Problems: s.checkSchedules(facts)},
-	}
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Problem {
+	return slices.Concat(s.checkDrills(facts), s.checkGates(facts), s.checkSchedules(facts))
 }
 
 // WriteStatus implements [feature.StatusWriter].
@@ -52,22 +46,11 @@ func (s *Snapshot) WriteStatus(facts *feature.Facts, out *pb.StatusResponse) {
 	}
 }
 
-// reportAbortsFor is how long check reports an aborted drill.
-const reportAbortsFor = time.Hour
-
-// checkDrills reports running drills, and drills that recently failed or were aborted.
-func (s *Snapshot) checkDrills(facts *feature.Facts) []feature.Problem {
-	var out []feature.Problem
+// checkDrills reports the drills that services ignore, and those that failed or were aborted.
+func (s *Snapshot) checkDrills(facts *feature.Facts) (out []feature.Problem) {
 	for i := range s.Drills {
 		d := &s.Drills[i]
-		subject := "drill " + d.ID
 		if !isOver(d) {
-			out = append(out, feature.Problem{Severity: feature.Info, Code: codeDrillRunning, Subject: subject,
-				Expected: "no drill is moving traffic",
-				Found: fmt.Sprintf("%s of %s by %s, in phase %s for another %s",
-					d.Kind, d.Scope, d.Actor, d.Phase, brief.About(max(0, d.Shape.Length()-d.Elapsed))),
-				Action: "the drill ends automatically; to stop it now, run federator drill stop " + d.ID,
-				Since:  d.Begun})
 			out = append(out, checkIgnoredServices(facts, d)...)
 			continue
 		}
@@ -76,8 +59,8 @@ func (s *Snapshot) checkDrills(facts *feature.Facts) []feature.Problem {
 			ended = d.End.At
 		}
 		outcome := outcomeOf(d)
-		if (outcome == catalog.OutcomeAborted || outcome == catalog.OutcomeFailed) && facts.Now.Sub(ended) < reportAbortsFor {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeDrillAborted, Subject: subject,
+		if outcome == catalog.OutcomeAborted || outcome == catalog.OutcomeFailed {
+			out = append(out, feature.Problem{Code: codeDrillAborted, Subject: "drill " + d.ID,
 				Expected: "a drill that completes",
 				Found:    fmt.Sprintf("%s: %s", outcome, outcomeDetail(d)),
 				Action:   "read the report: federator drill report " + d.ID,
@@ -88,11 +71,10 @@ func (s *Snapshot) checkDrills(facts *feature.Facts) []feature.Problem {
 }
 
 // checkIgnoredServices reports the services for which a running drill is ignored.
-func checkIgnoredServices(facts *feature.Facts, d *catalog.DrillView) []feature.Problem {
-	var out []feature.Problem
+func checkIgnoredServices(facts *feature.Facts, d *catalog.DrillView) (out []feature.Problem) {
 	spared := ignoredServices(facts, d.ID)
 	for _, why := range slices.Sorted(maps.Keys(spared)) {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeDrillSetAside, Subject: "drill " + d.ID,
+		out = append(out, feature.Problem{Code: codeDrillSetAside, Subject: "drill " + d.ID,
 			Expected: "the drill moves the traffic of every service",
 			Found: fmt.Sprintf("the drill is ignored for %d service(s), because it %s: %s",
 				len(spared[why]), why, strings.Join(brief.Most(spared[why], 5), ", ")),
@@ -109,7 +91,7 @@ func (s *Snapshot) checkGates(facts *feature.Facts) []feature.Problem {
 	}
 	var out []feature.Problem
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeGateMissing, Subject: "gate " + name,
+		out = append(out, feature.Problem{Code: codeGateMissing, Subject: "gate " + name,
 			Expected: "the gate exists",
 			Found: "it does not exist, but is required by policy " + strings.Join(brief.Most(wanted[name], 5), ", ") +
 				" (drills of these services cannot start)",
@@ -119,12 +101,11 @@ func (s *Snapshot) checkGates(facts *feature.Facts) []feature.Problem {
 }
 
 // checkSchedules reports schedules that cannot start their drill.
-func (s *Snapshot) checkSchedules(facts *feature.Facts) []feature.Problem {
-	var out []feature.Problem
+func (s *Snapshot) checkSchedules(facts *feature.Facts) (out []feature.Problem) {
 	w := drill.World{Services: facts.Services, Conditions: facts.Conditions, Gates: s.Gates, Drills: s.Drills, Now: facts.Now}
 	for _, o := range facts.Living(catalog.KindSchedule) {
 		var sc catalog.Schedule
-		p := feature.Problem{Severity: feature.Warning, Code: codeScheduleCannotRun, Subject: "schedule " + o.Name,
+		p := feature.Problem{Code: codeScheduleCannotRun, Subject: "schedule " + o.Name,
 			Expected: "the drill can start when it is due"}
 		if err := json.Unmarshal(o.Spec, &sc); err != nil {
 			p.Found = err.Error()

@@ -1,8 +1,6 @@
 package evacuation
 
 import (
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -13,12 +11,8 @@ import (
 )
 
 var (
-	codeEvacuated = problem.Declare("evacuated", problem.Info, "Evacuation is in effect",
-		"A region, a zone, a cluster or a service is [evacuated](../failover/evacuate.md).")
-	codeEvacuationIgnored = problem.Declare("evacuation-ignored", problem.Warning, "Services ignore an evacuation",
-		"Some services still use what is evacuated, because they have no other endpoints or a safety rule requires it.")
-	codeEvacuationEnding = problem.Declare("evacuation-ending", problem.Warning, "Evacuation ends soon",
-		"An evacuation will end within ten minutes, and its traffic then returns.")
+	codeEvacuationIgnored = problem.Failover.Declare("evacuation-ignored", problem.Warning, "Services ignore an evacuation")
+	codeEvacuationEnding  = problem.Failover.Declare("evacuation-ending", problem.Warning, "Evacuation ends soon")
 )
 
 // Snapshot has the scoped evacuations of one moment. Those of whole regions are among the facts.
@@ -31,15 +25,14 @@ func (s *Snapshot) WriteStatus(facts *feature.Facts, out *pb.StatusResponse) {
 }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	var problems []feature.Problem
+func (s *Snapshot) Examine(facts *feature.Facts) (problems []feature.Problem) {
 	for _, e := range ofRegions(facts) {
 		problems = append(problems, examine(facts, e, 0)...)
 	}
 	for _, e := range s.Scoped {
 		problems = append(problems, examine(facts, describeScoped(facts, e), time.Duration(e.Shape.Return))...)
 	}
-	return []feature.Examination{{Name: "evacuations", Area: feature.Changes, Problems: problems}}
+	return problems
 }
 
 // endingWithin is the longest warning before an evacuation ends, and the length of the shortest one that gets a warning.
@@ -61,26 +54,12 @@ func examine(facts *feature.Facts, e *pb.EvacuationInfo, returning time.Duration
 	case scope.Cluster != "":
 		affects = feature.OfCluster(scope.Cluster)
 	}
-	active := feature.Problem{
-		Severity: feature.Info,
-		Code:     codeEvacuated,
-		Expected: "it receives traffic",
-		Found:    fmt.Sprintf("evacuated for another %s by %s", brief.About(e.GetRemaining().AsDuration()), e.GetMeta().GetActor()),
-		Action:   "the evacuation ends automatically; to stop it now, run federator evacuate " + Arguments(scope) + " --stop",
-		Since:    e.GetStarted().AsTime(),
-	}
 	if object := e.GetScope().GetKubernetesObject(); object != "" {
-		cluster, name, _ := strings.Cut(object, "/")
 		subject += ", Evacuation " + object
-		active.Action = fmt.Sprintf("the evacuation ends automatically; to stop it now, delete the Evacuation %s in cluster %s", name, cluster)
 	}
-	if e.GetScope() != nil && !e.GetMovesNothing() {
-		active.Found += fmt.Sprintf("; it moves %g %% of the traffic", e.GetScope().GetPercent())
-	}
-	problems := []feature.Problem{active}
+	var problems []feature.Problem
 	if e.GetIgnored() != "" {
 		ignored := feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeEvacuationIgnored,
 			Expected: "the evacuation applies to all services",
 			Found:    "the evacuation is ignored " + e.GetIgnored(),
@@ -94,7 +73,6 @@ func examine(facts *feature.Facts, e *pb.EvacuationInfo, returning time.Duration
 	}
 	if isEnding(held, left) && !e.GetMovesNothing() {
 		ending := feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeEvacuationEnding,
 			Expected: "the work there is finished before the traffic returns",
 			Found:    "the traffic begins to return in " + brief.About(left).String(),

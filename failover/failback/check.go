@@ -9,30 +9,26 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/locality"
 )
 
 var (
-	codeFailbackDelayed = problem.Declare("failback-delayed", problem.Info, "Failback is delayed",
-		"A locality has recovered, and a policy [delays the return](../failover/policies.md#control-the-failback) of its traffic.")
-	codeFailbackWaiting = problem.Declare("failback-waiting", problem.Warning, "Failback is waiting for an operator",
-		"A locality has recovered, and its traffic returns only when an operator [releases it](../failover/policies.md#control-the-failback).")
-	codeFailbackIncomplete = problem.Declare("failback-incomplete", problem.Warning, "Some traffic returns without its delay",
-		"A region has seen more failures than it can record, so some traffic returns without its delay.")
-	codeRegionFlapping = problem.Declare("region-flapping", problem.Warning, "Region is flapping",
-		"This replica has lost a region, or the path to it, three times within ten minutes, or avoids a path that keeps failing.",
-		problem.Timeout, problem.OfPlace)
+	codeFailbackWaiting = problem.Failover.Declare("failback-waiting", problem.Warning, "Failback is waiting for an operator",
+		problem.See("../failover/policies.md#control-the-failback"))
+	codeFailbackIncomplete = problem.Failover.Declare("failback-incomplete", problem.Warning, "Some traffic returns without its delay")
+	codeRegionFlapping     = problem.Regions.Declare("region-flapping", problem.Warning, "Region is flapping",
+		problem.Follows(problem.PausedReplica, problem.LostRegion))
 )
 
 // Snapshot has the times at which this replica has recently lost each region. The services carry their holds.
 type Snapshot struct{ Outages map[string][]time.Time }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	problems := slices.Concat(s.checkFlaps(facts), checkHolds(facts), checkRecords(facts))
-	return []feature.Examination{{Name: "failback", Area: feature.Changes, Skipped: len(problems) == 0, Problems: problems}}
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Problem {
+	return slices.Concat(s.checkFlaps(facts), checkHolds(facts), checkRecords(facts))
 }
 
 func (s *Snapshot) checkFlaps(facts *feature.Facts) (out []feature.Problem) {
@@ -53,9 +49,7 @@ func (s *Snapshot) checkFlaps(facts *feature.Facts) (out []feature.Problem) {
 			continue
 		}
 		out = append(out, feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeRegionFlapping,
-			Subject:  "region " + region,
 			Expected: "a stable connection",
 			Found:    found,
 			Action: "look for restarts and for packet loss between the regions with: federator members; " +
@@ -67,17 +61,33 @@ func (s *Snapshot) checkFlaps(facts *feature.Facts) (out []feature.Problem) {
 	return out
 }
 
-// checkHolds reports the localities that have recovered. Other checks report those that still fail.
+// WriteStatus implements [feature.StatusWriter]. It notes the localities whose traffic returns after a delay.
+func (s *Snapshot) WriteStatus(facts *feature.Facts, out *pb.StatusResponse) {
+	for _, h := range summarize(facts.Services, facts.Conditions, everyHold) {
+		if h.GetState() == stateDelayed {
+			left := brief.About(max(0, h.GetUntil().AsTime().Sub(facts.Now)))
+			const format = "%s has recovered, and its traffic returns in %s; to return it now, run: federator failback %[1]s"
+			out.Notes = append(out.Notes, fmt.Sprintf(format, h.GetLocality(), left))
+		}
+	}
+}
+
+// checkHolds reports the localities that have recovered and wait for an operator. Other checks report those that still fail.
 func checkHolds(facts *feature.Facts) (out []feature.Problem) {
 	for _, h := range summarize(facts.Services, facts.Conditions, everyHold) {
+		if h.GetState() != stateManual {
+			continue
+		}
 		names := brief.List(h.GetServices()[:min(len(h.GetServices()), feature.MaxListed)], feature.MaxListed)
 		if more := int(h.GetServiceCount()) - feature.MaxListed; more > 0 {
 			names += fmt.Sprintf(" and %d more", more)
 		}
 		p := feature.Problem{
+			Code:     codeFailbackWaiting,
 			Subject:  "locality " + h.GetLocality(),
 			Expected: "it receives traffic",
 			Found:    fmt.Sprintf("it has recovered, but the clients in %s stay away for %s", strings.Join(h.GetClientRegions(), ", "), names),
+			Action:   "when it is ready for traffic, run: federator failback " + h.GetLocality(),
 			Since:    h.GetFailed().AsTime(),
 		}
 		if used := usedAnyway(facts, h.GetLocality(), h.GetServices()); len(used) > 0 {
@@ -85,17 +95,6 @@ func checkHolds(facts *feature.Facts) (out []feature.Problem) {
 		}
 		for _, name := range h.GetServices() {
 			p.Affects.Add(feature.OfServiceNamed(name))
-		}
-		switch h.GetState() {
-		case stateDelayed:
-			p.Severity, p.Code = feature.Info, codeFailbackDelayed
-			p.Action = fmt.Sprintf("the traffic returns in %s; to return it now, run: federator failback %s",
-				brief.About(max(0, h.GetUntil().AsTime().Sub(facts.Now))), h.GetLocality())
-		case stateManual:
-			p.Severity, p.Code = feature.Warning, codeFailbackWaiting
-			p.Action = "when it is ready for traffic, run: federator failback " + h.GetLocality()
-		default:
-			continue
 		}
 		out = append(out, p)
 	}
@@ -120,9 +119,7 @@ func checkRecords(facts *feature.Facts) (out []feature.Problem) {
 	for _, o := range facts.Living(catalog.KindFailures) {
 		if record := catalog.ReadFailures(o); record.Incomplete && slices.Contains(facts.Members, o.Name) {
 			out = append(out, feature.Problem{
-				Severity: feature.Warning,
 				Code:     codeFailbackIncomplete,
-				Subject:  "region " + o.Name,
 				Expected: "every failure delays its failback",
 				Found:    fmt.Sprintf("it has recorded only %d failures, so the traffic of its clients returns at once after the others", len(record.Failures)),
 				Action:   "list them with: federator failback; if a whole zone fails, evacuate it until it is stable",

@@ -15,12 +15,11 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeCannotSurviveLoss = problem.Declare("cannot-survive-loss", problem.Warning, "Service lacks capacity for a failover",
-	"A service with a capacity would not survive [the loss of one region or zone](../failover/what-if.md).",
-	problem.OfEndpoints)
+var codeCannotSurviveLoss = problem.Failover.Declare("cannot-survive-loss", problem.Warning, "Service lacks capacity for a failover",
+	problem.See("../failover/what-if.md"), problem.Follows(problem.LostEndpoints))
 
-var codeDemandUnknown = problem.Declare("demand-unknown", problem.Warning, "Demand of a service is partly unknown",
-	"A service declares a capacity, but [the demand](../failover/capacity.md) of some clients is unknown.")
+var codeDemandUnknown = problem.Failover.Declare("demand-unknown", problem.Warning, "Demand of a service is partly unknown",
+	problem.See("../failover/capacity.md"))
 
 // maxProblems is how many services get a problem of their own.
 const maxProblems = 20
@@ -29,18 +28,16 @@ const maxProblems = 20
 type Snapshot struct{}
 
 // Examine implements [feature.Snapshot].
-func (Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "spare capacity", Area: feature.Changes, Skipped: true}
+func (Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	c := withoutDrills(facts.Conditions)
 	if c.Isolated { // what it knows of the other regions is out of date
-		return []feature.Examination{e}
+		return out
 	}
 	var unknown []feature.Problem
 	for _, s := range facts.Services {
 		if policy, _ := c.Policy(s.Name); policy.Capacity == nil {
 			continue
 		}
-		e.Skipped = false
 		if p, exists := demandProblem(s, c); exists && len(unknown) < maxProblems {
 			unknown = append(unknown, p)
 		}
@@ -49,25 +46,23 @@ func (Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			continue
 		}
 		p := feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeCannotSurviveLoss,
-			Subject:  "service " + s.Name.String(),
 			Expected: "a service that declares a capacity survives the loss of any one region or zone",
 			Found:    found,
 			Action:   "add endpoints elsewhere; to see how many each cluster needs, run: federator what-if --service " + s.Name.String(),
 			Affects:  feature.OfService(s.Name),
 		}
-		if len(e.Problems) == maxProblems {
+		if len(out) == maxProblems {
 			p.Subject = "more services"
 			p.Found = fmt.Sprintf("besides these %d, %s and perhaps others would not survive", maxProblems, s.Name)
 			p.Action = "list them with: federator what-if"
-			e.Problems = append(e.Problems, p)
+			out = append(out, p)
 			break
 		}
-		e.Problems = append(e.Problems, p)
+		out = append(out, p)
 	}
-	e.Problems = append(e.Problems, unknown...)
-	return []feature.Examination{e}
+	out = append(out, unknown...)
+	return out
 }
 
 // demandProblem reports the gaps in the demand of a service that an operator can close.
@@ -79,7 +74,6 @@ func demandProblem(s *catalog.Service, c *catalog.Conditions) (p feature.Problem
 			p.Action = cmp.Or(p.Action, gap.Action)
 		}
 	}
-	p.Severity = feature.Warning
 	p.Code = codeDemandUnknown
 	p.Subject = "service " + s.Name.String()
 	p.Expected = "the demand of all clients is reported, queried or declared"

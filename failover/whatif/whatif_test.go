@@ -390,7 +390,7 @@ func TestCheckAgreesWithAnalyze(t *testing.T) {
 			harmless = Unknown
 		}
 		harmful := slices.ContainsFunc(losses, func(l *whatifpb.Loss) bool { return l.GetVerdict() != OK && l.GetVerdict() != harmless })
-		problems := Snapshot{}.Examine(&feature.Facts{Services: w.Services, Conditions: w.Conditions})[0].Problems
+		problems := Snapshot{}.Examine(&feature.Facts{Services: w.Services, Conditions: w.Conditions})
 		if harmful != (len(problems) > 0) {
 			t.Errorf("check finds %v, and the analysis %v", problems, losses)
 		}

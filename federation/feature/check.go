@@ -9,14 +9,22 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
-	"github.com/federator/federator/internal/problem"
-	"github.com/federator/federator/internal/problem/plainerror"
 )
 
 // Snapshot is a feature's state at one moment. Its methods do no I/O and read no clock.
 type Snapshot interface {
-	Examine(*Facts) []Examination
+	// Examine returns all that it finds, in any order. The declarations of the problems decide what is shown.
+	Examine(*Facts) []Problem
 }
+
+// Check is a [Snapshot] that reads its state only when it is examined, because status does not need it.
+type Check func(*Facts) []Problem
+
+// Examine implements [Snapshot].
+func (c Check) Examine(f *Facts) []Problem { return c(f) }
+
+// Snapshot returns the check, for [Feature.Snapshot].
+func (c Check) Snapshot() Snapshot { return c }
 
 // StatusWriter is a [Snapshot] that also has a part in "federator status".
 type StatusWriter interface {
@@ -55,76 +63,6 @@ func (f *Facts) Living(kind catalog.ObjectKind) (out []*catalog.Object) {
 		if o.Kind == kind && !o.Deleted {
 			out = append(out, o)
 		}
-	}
-	return out
-}
-
-// Examination is the result of looking for the problems of one topic.
-type Examination struct {
-	Name string
-	Area Area
-	// Skipped is true if there was nothing to look at. Without problems, check then does not list the name.
-	Skipped  bool
-	Problems []Problem
-}
-
-// Note adds a problem that has neither a subject nor a scope of its own.
-func (e *Examination) Note(severity string, code problem.Code, expected, found, action string) {
-	e.Problems = append(e.Problems, Problem{Severity: severity, Code: code, Expected: expected, Found: found, Action: action})
-}
-
-// Area places an examination in the list of what was checked. Within an area, features keep their order.
-type Area int
-
-// The areas, in their order.
-const (
-	Other        Area = iota // at the end
-	Networks                 // after the other regions
-	Certificates             // before the trust list
-	TrustDomains             // after the trust list and signatures
-	Services                 // after services and their health
-	Policies                 // after the Kubernetes cluster
-	Changes                  // what moves traffic on purpose
-	Schedules                // what will do so later
-	Clients                  // after DNS
-)
-
-// The severities of problems, worst first.
-const (
-	Error   = "error"
-	Warning = "warning"
-	Info    = "info"
-)
-
-// MaxListed is how many names a problem lists.
-const MaxListed = 5
-
-// Problem is one finding of check; see [pb.Problem]. The severity, code and subject identify it across
-// replicas. The action says what to do, with harmless causes before advice that loses data.
-//
-// The code comes from [problem.Declare], and needs a case in the tests of package diagnose.
-type Problem struct {
-	Code                    problem.Code
-	Severity, Subject       string
-	Expected, Found, Action string
-	Since                   time.Time
-	Affects                 Scope
-}
-
-// SameAs reports whether two problems say the same.
-func (p Problem) SameAs(o Problem) bool {
-	return p.Severity == o.Severity && p.Code == o.Code && p.Subject == o.Subject && p.Found == o.Found && p.Action == o.Action
-}
-
-// Proto converts a problem that the named examination found.
-func (p Problem) Proto(check string) *pb.Problem {
-	out := &pb.Problem{
-		Severity: p.Severity, Code: p.Code.String(), Subject: p.Subject,
-		Expected: p.Expected, Found: plainerror.Rewrite(p.Found), Action: p.Action, Since: Timestamp(p.Since), Check: check,
-		Regions: p.Affects.Regions, Clusters: p.Affects.Clusters, Objects: p.Affects.Objects,
-	}
-	for _, name := range p.Affects.Services {
-		out.Services = append(out.Services, name.String())
 	}
 	return out
 }

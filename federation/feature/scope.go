@@ -1,6 +1,8 @@
 package feature
 
 import (
+	"fmt"
+
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
 )
@@ -43,6 +45,18 @@ func OfGateway(name traffic.Name) Scope { return Scope{Objects: []string{Gateway
 func ObjectName(o traffic.Origin) string {
 	o.Cluster = ""
 	return o.String()
+}
+
+// HowToSee is the end of the advice about an object, with the command that shows it.
+func HowToSee(o traffic.Origin) string {
+	switch kind := o.Kind.StoredAs(); {
+	case o.Cluster == "":
+		return fmt.Sprintf("see it with: federator get %s %s/%s -o yaml", kind, o.Namespace, o.Name)
+	case o.Namespace == "":
+		return fmt.Sprintf("see it in cluster %s with: kubectl describe %s %s", o.Cluster, kind, o.Name)
+	default:
+		return fmt.Sprintf("see it in cluster %s with: kubectl -n %s describe %s %s", o.Cluster, o.Namespace, kind, o.Name)
+	}
 }
 
 // GatewayName is the [ObjectName] of a Gateway.

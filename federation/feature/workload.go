@@ -12,9 +12,9 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeWorkloadCertificateExpiring = problem.Declare("workload-certificate-expiring", problem.Warning, "Workload's certificate was not renewed",
-	"A workload has not [renewed its certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon), which is in the "+
-		"last quarter of its lifetime.")
+var codeWorkloadCertificateExpiring = problem.Trust.Declare("workload-certificate-expiring", problem.Warning,
+	"Workload's certificate was not renewed",
+	problem.See("../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon"))
 
 // HowToRenew is the advice for a workload that needs another certificate.
 const HowToRenew = "give it a new certificate: restart its pod, or on a machine the command that writes its certificate, with --renew; " +
@@ -28,7 +28,6 @@ func RenewalOverdueAt(leaf *x509.Certificate) time.Time {
 // OverdueCertificate returns the problem of a certificate that was not renewed, without a subject and a scope.
 func OverdueCertificate(holder string, expires time.Time) Problem {
 	return Problem{
-		Severity: Warning,
 		Code:     codeWorkloadCertificateExpiring,
 		Expected: "a certificate is renewed after half of its lifetime",
 		Found:    fmt.Sprintf("the certificate of %s has not been renewed, and expires at %s", holder, expires.UTC().Format(time.RFC3339)),
@@ -72,16 +71,15 @@ func (w *Workloads) Scope(spiffeID string, address netip.Addr) (s Scope) {
 	return s
 }
 
-var codeSidecarOutOfMemory = problem.Declare("sidecar-out-of-memory", problem.Warning, "Sidecar ran out of memory",
-	"The kernel has killed a sidecar for lack of memory in the last hour.")
+var codeSidecarOutOfMemory = problem.Clients.Declare("sidecar-out-of-memory", problem.Warning, "Sidecar ran out of memory",
+	problem.EndsAfter(time.Hour))
 
 // OutOfMemory returns the problem of a sidecar that was killed at a time, without a subject, an action and a scope.
-func OutOfMemory(killed, now time.Time) (p Problem, isRecent bool) {
+func OutOfMemory(killed time.Time) Problem {
 	return Problem{
-		Severity: Warning,
 		Code:     codeSidecarOutOfMemory,
 		Expected: "a sidecar has enough memory",
 		Found:    "it was killed for lack of memory, which closed all connections of its program; this report ends after an hour",
 		Since:    killed,
-	}, now.Sub(killed).Abs() < time.Hour
+	}
 }

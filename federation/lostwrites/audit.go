@@ -11,13 +11,14 @@ import (
 	"github.com/federator/federator/federation/consensus"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
 )
 
 const (
 	auditAction = "write-lost"
-	// warnFor is how long a lost write is a warning. It is information until reportFor has passed.
-	warnFor, reportFor = 24 * time.Hour, 7 * 24 * time.Hour
+	// reportFor is how long check reports a loss in the audit trail.
+	reportFor = 7 * brief.Day
 )
 
 // Loss is a write of this region that another region overwrote without having seen it, as recorded in the audit trail.
@@ -83,36 +84,32 @@ func (x *auditIndex) update(region *consensus.Region) []Loss {
 }
 
 // Code is the code of a lost write.
-var Code = problem.Declare("write-lost", problem.Warning|problem.Info, "Concurrent write was lost",
-	"Two regions wrote an object concurrently, and this write was overwritten.")
+var Code = problem.Regions.Declare("write-lost", problem.Warning|problem.Info, "Concurrent write was lost",
+	problem.InformsAfter(brief.Day))
 
 // Snapshot has the lost writes of the local region.
 type Snapshot []Loss
 
 // Examine implements [feature.Snapshot]. It reports the latest loss of each object.
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	// Skipped hides the examination's name unless it finds a problem.
-	e := feature.Examination{Name: "this region's writes", Area: feature.Policies, Skipped: true}
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	reported := map[string]bool{}
 	for _, loss := range slices.Backward(s) {
-		age := facts.Now.Sub(loss.At)
-		if reported[loss.Object] || age > reportFor {
-			continue
+		if !reported[loss.Object] && facts.Now.Sub(loss.At) <= reportFor {
+			out = append(out, loss.Problem())
 		}
 		reported[loss.Object] = true
-		p := feature.Problem{
-			Severity: feature.Info,
-			Code:     Code,
-			Subject:  loss.Object,
-			Expected: "only one region writes an object at a time",
-			Found:    loss.Description,
-			Action:   "check whether the current version is the one you want, and apply or delete the object again if it is not",
-			Since:    loss.At,
-		}
-		if age < warnFor {
-			p.Severity = feature.Warning
-		}
-		e.Problems = append(e.Problems, p)
 	}
-	return []feature.Examination{e}
+	return out
+}
+
+// Problem describes the loss for check.
+func (l Loss) Problem() feature.Problem {
+	return feature.Problem{
+		Code:     Code,
+		Subject:  l.Object,
+		Expected: "only one region writes an object at a time",
+		Found:    l.Description,
+		Action:   "check whether the current version is the one you want, and apply or delete the object again if it is not",
+		Since:    l.At,
+	}
 }

@@ -13,16 +13,16 @@ import (
 )
 
 var (
-	codeUndecided = problem.Declare("objects-undecided", problem.Warning|problem.Info, "Objects of an old backup are not in effect",
-		"The region was restored from [an old backup](../operate/backup.md#an-old-backup), and no other region has some of its objects.")
-	codeDisowned = problem.Declare("objects-disowned", problem.Warning, "Region has no record of objects in its name",
-		"Other regions have objects with this region's [signature](security.md#signed-objects), and this region has no record of writing them.",
-		problem.Timeout) // the catalog follows Raft
+	codeUndecided = problem.Regions.Declare("objects-undecided", problem.Warning|problem.Info,
+		"Objects of an old backup are not in effect",
+		problem.See("../operate/backup.md#an-old-backup"), problem.InformsAfter(brief.Day))
+	codeDisowned = problem.Regions.Declare("objects-disowned", problem.Warning, "Region has no record of objects in its name",
+		problem.See("security.md#signed-objects"), problem.Follows(problem.PausedReplica)) // the catalog follows Raft
 )
 
 const (
-	// Undecided objects are a warning at first, and then information.
-	warnOfUndecidedFor, reportUndecidedFor = brief.Day, 30 * brief.Day
+	// reportUndecidedFor is how long each undecided object is listed.
+	reportUndecidedFor = 30 * brief.Day
 	// maxNamed is how many objects a problem names.
 	maxNamed = 20
 )
@@ -59,9 +59,7 @@ func (d *Reconciler) Snapshot() feature.Snapshot {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	// Skipped hides the examination's name unless it finds a problem.
-	e := feature.Examination{Name: "restored objects", Area: feature.Policies, Skipped: true}
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	var undecided []string
 	var since time.Time
 	for _, o := range s.Undecided {
@@ -71,8 +69,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		}
 	}
 	if len(undecided) > 0 {
-		p := feature.Problem{
-			Severity: feature.Info,
+		out = append(out, feature.Problem{
 			Code:     codeUndecided,
 			Subject:  "region " + facts.Region,
 			Expected: "another region has each object of the backup, or its deletion",
@@ -80,16 +77,11 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			Action: "print the ones that you want back with federator get KIND NAME --from-backup FILE --key-file KEY, and apply them; " +
 				"create operators and machine tokens again",
 			Since: since,
-		}
-		if facts.Now.Sub(since) < warnOfUndecidedFor {
-			p.Severity = feature.Warning
-		}
-		e.Problems = append(e.Problems, p)
+		})
 	}
 	if len(s.Disowned) > 0 {
 		names := lists.Strings(s.Disowned)
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeDisowned,
 			Subject:  "region " + facts.Region,
 			Expected: "the region stores every object that has its signature",
@@ -99,5 +91,5 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 				"federator ca taint intermediate --region " + facts.Region,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -6,14 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeClusterUnreachable = problem.Declare("cluster-unreachable", problem.Error, "Cluster's replicas are unreachable",
-	"[No replica of a cluster answers](../operate/recover.md#a-cluster-is-unreachable), although its region does.",
-	problem.Timeout, problem.OfPlace)
+var codeClusterUnreachable = problem.Regions.Declare("cluster-unreachable", problem.Error, "Cluster's replicas are unreachable",
+	problem.See("../operate/recover.md#a-cluster-is-unreachable"), problem.Follows(problem.PausedReplica, problem.LostRegion),
+	problem.HiddenBy(problem.LostRegion))
 
 // Snapshot has the clusters whose endpoints this replica probes, by name.
 type Snapshot map[string]ProbedCluster
@@ -37,11 +36,10 @@ func (o *Observer) Snapshot() feature.Snapshot {
 	return s
 }
 
-// Examine reports the unreachable clusters that have endpoints. An unreachable region is reported as a whole, by package diagnose.
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "reachability of clusters", Skipped: true}
+// Examine reports the unreachable clusters that have endpoints.
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	if len(s) == 0 {
-		return []feature.Examination{e}
+		return out
 	}
 	endpoints := map[string]int{}
 	for _, service := range facts.Services {
@@ -51,11 +49,10 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		c := s[name]
-		if endpoints[name] == 0 || facts.Conditions.Reach[c.Region] != catalog.Reachable {
+		if endpoints[name] == 0 {
 			continue
 		}
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Error,
+		out = append(out, feature.Problem{
 			Code:     codeClusterUnreachable,
 			Subject:  "cluster " + name + " of " + c.Region,
 			Affects:  feature.OfCluster(name),
@@ -67,5 +64,5 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 				"remove each of its replicas with federator leave NAME in region " + c.Region + ", and then run federator cluster delete " + name,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

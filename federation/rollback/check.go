@@ -10,13 +10,11 @@ import (
 )
 
 var (
-	codeDataRolledBack = problem.Declare("data-rolled-back", problem.Warning, "Region's data was rolled back",
-		"The region's data directory was [put back from a copy](../operate/recover-replica.md#a-data-directory-from-a-copy), so it takes "+
-			"its later changes back from the other regions.")
-	codeReplicaSuperseded = problem.Declare("replica-superseded", problem.Error, "Replica runs from old data",
-		"A replica runs from old data, while other replicas continue its region.")
-	codeCopyDiverged = problem.Declare("copy-diverged", problem.Error|problem.Warning, "Replica's copy of a region has diverged",
-		"A replica had [other records of a region](consistency.md#how-data-reaches-other-regions) than that region at the same version.")
+	codeDataRolledBack = problem.Regions.Declare("data-rolled-back", problem.Warning, "Region's data was rolled back",
+		problem.See("../operate/recover-replica.md#a-data-directory-from-a-copy"), problem.EndsAfter(reportFor))
+	codeReplicaSuperseded = problem.Replicas.Declare("replica-superseded", problem.Error, "Replica runs from old data")
+	codeCopyDiverged      = problem.Regions.Declare("copy-diverged", problem.Error|problem.Warning, "Replica's copy of a region has diverged",
+		problem.See("consistency.md#how-data-reaches-other-regions"))
 )
 
 // reportFor is how long a fault is reported after it has been repaired.
@@ -38,12 +36,9 @@ func (d *Detector) Snapshot(links []replication.LinkStatus) Snapshot {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	// Skipped hides the examination's name unless it finds a problem.
-	e := feature.Examination{Name: "the content of the regions' data", Area: feature.Networks, Skipped: true}
-	if at := facts.About.RolledBack; !at.IsZero() && facts.Now.Sub(at) < reportFor {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
+	if at := facts.About.RolledBack; !at.IsZero() {
+		out = append(out, feature.Problem{
 			Code:     codeDataRolledBack,
 			Subject:  "region " + facts.Region,
 			Expected: "data that is as new as what the region has published",
@@ -54,8 +49,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		})
 	}
 	if len(s.SupersededBy) > 0 {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Error,
+		out = append(out, feature.Problem{
 			Code:     codeReplicaSuperseded,
 			Subject:  "replica " + facts.Replica,
 			Affects:  feature.OfRegion(facts.Region),
@@ -69,10 +63,10 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	links := append([]replication.LinkStatus{{Region: facts.Region, LastDivergence: s.LocalRepair}}, s.Links...)
 	for _, l := range links {
 		if l.Diverged || !l.LastDivergence.IsZero() && facts.Now.Sub(l.LastDivergence) < reportFor {
-			e.Problems = append(e.Problems, divergence(l))
+			out = append(out, divergence(l))
 		}
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 func divergence(l replication.LinkStatus) feature.Problem {

@@ -19,9 +19,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-var codeLargePacketsDropped = problem.Declare("large-packets-dropped", problem.Error, "Network drops large packets",
-	"[The path to another replica drops large packets](../operate/recover.md#a-path-drops-large-packets).",
-	problem.Timeout)
+var codeLargePacketsDropped = problem.Networks.Declare("large-packets-dropped", problem.Error, "Network drops large packets",
+	problem.See("../operate/recover.md#a-path-drops-large-packets"), problem.Follows(problem.PausedReplica))
 
 const (
 	// lookEvery is how often the suspects are listed. A replica is tested if it is a suspect twice in a row.
@@ -159,7 +158,7 @@ type LargePackets struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s LargePackets) Examine(facts *feature.Facts) []feature.Examination {
+func (s LargePackets) Examine(facts *feature.Facts) []feature.Problem {
 	if len(s.Replicas) == 0 {
 		return nil
 	}
@@ -168,13 +167,13 @@ func (s LargePackets) Examine(facts *feature.Facts) []feature.Examination {
 		names = append(names, r.Region+"/"+r.Name+" ("+r.PeerAddress+")")
 		regions = append(regions, r.Region)
 	}
-	return []feature.Examination{{Name: "packet sizes between the replicas", Area: feature.Networks, Problems: []feature.Problem{{
-		Severity: feature.Error, Code: codeLargePacketsDropped, Subject: "replica " + facts.Replica,
+	return []feature.Problem{{
+		Code: codeLargePacketsDropped, Subject: "replica " + facts.Replica,
 		Expected: "the path to every replica carries packets up to the MTU of this machine, or reports its own MTU by ICMP",
 		Found: "the path to " + strings.Join(brief.Most(names, 3), ", ") + " drops large packets; " +
 			"heartbeats and small TCP packets pass, so the ports are open, but no TLS handshake completes",
 		Action: "lower the MTU of the machines to that of the path, clamp the TCP MSS at the tunnel or VPN, " +
 			"or allow the ICMP messages \"fragmentation needed\" and \"packet too big\"; no data is lost",
 		Since: s.Since, Affects: feature.OfRegion(slices.Compact(regions)...),
-	}}}}
+	}}
 }

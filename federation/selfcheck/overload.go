@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeReplicaOverloaded = problem.Declare("replica-overloaded", problem.Warning, "Replica is overloaded",
-	"A replica [drops connections, calls or DNS queries](../operate/recover-replica.md#a-replica-is-overloaded), because more arrive than it can serve.")
+var codeReplicaOverloaded = problem.Replicas.Declare("replica-overloaded", problem.Warning, "Replica is overloaded",
+	problem.See("../operate/recover-replica.md#a-replica-is-overloaded"))
 
 // ReportOverloadFor is how long the problem lasts after work was dropped.
 const ReportOverloadFor = 5 * time.Second
@@ -18,7 +18,7 @@ const ReportOverloadFor = 5 * time.Second
 type Overload struct{ Peer, XDS, Certificates, Streams, DNS, PublicDNS bool }
 
 // Examine implements [feature.Snapshot].
-func (s Overload) Examine(f *feature.Facts) []feature.Examination {
+func (s Overload) Examine(f *feature.Facts) []feature.Problem {
 	var dropped []string
 	add := func(overloaded bool, work string) {
 		if overloaded {
@@ -34,8 +34,7 @@ func (s Overload) Examine(f *feature.Facts) []feature.Examination {
 	if len(dropped) == 0 {
 		return nil
 	}
-	return []feature.Examination{{Name: "the load of the replicas", Problems: []feature.Problem{{
-		Severity: feature.Warning,
+	return []feature.Problem{{
 		Code:     codeReplicaOverloaded,
 		Subject:  "replica " + f.Replica,
 		Affects:  feature.OfRegion(f.Region),
@@ -43,5 +42,5 @@ func (s Overload) Examine(f *feature.Facts) []feature.Examination {
 		Found:    "it drops " + strings.Join(dropped, " and ") + ", because too many are waiting",
 		Action: "if many clients have just started or reconnected, wait, because they retry. " +
 			"Otherwise give it more CPU, add replicas, or find the clients that cause the load",
-	}}}}
+	}}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeReplicaPaused = problem.Declare("replica-paused", problem.Warning|problem.Info, "Replica gets too little CPU",
-	"A replica's process [keeps being paused](../operate/observe.md#find-a-problem-and-its-cause).")
+var codeReplicaPaused = problem.Replicas.Declare("replica-paused", problem.Warning|problem.Info, "Replica gets too little CPU",
+	problem.See("../operate/observe.md#find-a-problem-and-its-cause"), problem.Has(problem.Misleads))
 
 const (
 	// Repeated pauses are a warning once they add up to warnFrom. Fewer can make a region look unreachable from explainFrom.
@@ -50,21 +50,20 @@ func (s Pauses) severity(now time.Time) string {
 }
 
 // Examine implements [feature.Snapshot]. It also reports the summaries that other replicas have stored.
-func (s Pauses) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "pauses of the replicas' processes", Skipped: true}
-	e.Problems = s.problems("replica "+facts.Replica, facts.Region, facts.Now)
+func (s Pauses) Examine(facts *feature.Facts) (out []feature.Problem) {
+	out = s.problems("replica "+facts.Replica, facts.Region, facts.Now)
 	for _, o := range facts.Living(PausesKind) {
 		region, replica, _ := strings.Cut(o.Name, "/")
 		var stored Pauses
 		switch {
 		case region != o.Version.Region || json.Unmarshal(o.Spec, &stored) != nil:
 		case region != facts.Region:
-			e.Problems = append(e.Problems, stored.problems("replica "+o.Name, region, facts.Now)...)
+			out = append(out, stored.problems("replica "+o.Name, region, facts.Now)...)
 		case replica != facts.Replica:
-			e.Problems = append(e.Problems, stored.problems("replica "+replica, region, facts.Now)...)
+			out = append(out, stored.problems("replica "+replica, region, facts.Now)...)
 		}
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 func (s Pauses) problems(subject, region string, now time.Time) []feature.Problem {

@@ -13,10 +13,9 @@ import (
 )
 
 var (
-	codeACMEUpdateRefused = problem.Declare("acme-update-refused", problem.Warning, "ACME update was refused",
-		"The last update of an [ACME client](../ingress/acme.md) has failed, within the last hour.")
-	codeACMENotListening = problem.Declare("acme-not-listening", problem.Error, "ACME update port cannot be opened",
-		"The replica cannot open an address in `publicDNS.updateListen`.")
+	codeACMEUpdateRefused = problem.PublicDNS.Declare("acme-update-refused", problem.Warning, "ACME update was refused",
+		problem.See("../ingress/acme.md"))
+	codeACMENotListening = problem.PublicDNS.Declare("acme-not-listening", problem.Error, "ACME update port cannot be opened")
 )
 
 // reportFor is how long a refusal is reported. Clients try again within that time.
@@ -66,7 +65,6 @@ func (s *Service) noteObstacle(address string, err error) {
 // Snapshot is what check needs to know of a replica's ACME updates.
 type Snapshot struct {
 	Replica string
-	Listens bool
 	// Refusals has the last update of each key, if that was refused.
 	Refusals map[zonerecords.KeyName]Refusal
 	// Obstacles say why addresses cannot be opened.
@@ -79,15 +77,13 @@ func (s *Service) snapshot() feature.Snapshot {
 	maps.DeleteFunc(s.refusals, func(key zonerecords.KeyName, r Refusal) bool {
 		return time.Since(r.At) > reportFor || s.secretOf(key.String()) == nil
 	})
-	return Snapshot{s.Self.Name, len(s.Zone.UpdateListen) > 0, maps.Clone(s.refusals), slices.Sorted(maps.Values(s.obstacles))}
+	return Snapshot{s.Self.Name, maps.Clone(s.refusals), slices.Sorted(maps.Values(s.obstacles))}
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "ACME updates", Area: feature.Other, Skipped: !s.Listens}
+func (s Snapshot) Examine(f *feature.Facts) (out []feature.Problem) {
 	if len(s.Obstacles) > 0 {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Error,
+		out = append(out, feature.Problem{
 			Code:     codeACMENotListening,
 			Subject:  "replica " + s.Replica,
 			Affects:  feature.OfRegion(f.Region),
@@ -96,10 +92,8 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 			Action:   "free the address, or change publicDNS.updateListen; the replica keeps trying",
 		})
 	}
-	byName := func(a, b zonerecords.KeyName) int { return strings.Compare(a.String(), b.String()) }
-	for _, key := range slices.SortedFunc(maps.Keys(s.Refusals), byName) {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+	for key := range s.Refusals {
+		out = append(out, feature.Problem{
 			Code:     codeACMEUpdateRefused,
 			Subject:  "ACME key " + key.String(),
 			Affects:  feature.OfRegion(f.Region),
@@ -109,5 +103,5 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 			Since:    s.Refusals[key].At,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -3,7 +3,6 @@
 package ingresscheck
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,42 +12,31 @@ import (
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/compile"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem"
 )
 
 var (
-	codeIngressRejected = problem.Declare("ingress-rejected", problem.Error|problem.Warning, "Gateway or route is not accepted",
-		"A Gateway, a ListenerSet, or one of their routes or policies is [not accepted](objects.md#conditions).",
-		problem.HurtsAsError)
-	codeIngressListenerInvalid = problem.Declare("ingress-listener-invalid", problem.Error, "Gateway listener is invalid",
-		"A listener is not served, or not as it was written, for example because its Secret is missing.",
-		problem.HurtsAsError)
-	codeIngressNotReady = problem.Declare("ingress-not-ready", problem.Warning, "Gateways are not loaded yet",
-		"A replica has not read the Gateways of its cluster and their Secrets yet.")
-	codeIngressNotDeployed = problem.Declare("ingress-not-deployed", problem.Warning, "Gateway is not deployed",
-		"A Gateway on Kubernetes has no pods or no address.")
-	codeIngressWithoutBackend = problem.Declare("ingress-without-backend", problem.Error|problem.Warning, "Gateway route has no usable backend",
-		"A backend of a Gateway's route cannot be used, or a rule has none.",
-		problem.HurtsAsError)
-	codeIngressRequestsFail = problem.Declare("ingress-requests-fail", problem.Error, "Requests through a Gateway fail",
-		"Requests through a Gateway fail, because a rule, an edge policy or a certificate for backends is invalid.",
-		problem.HurtsAsError)
-	codeIngressShadowed = problem.Declare("ingress-shadowed", problem.Warning, "Part of a Gateway route has no effect",
-		"A part of a Gateway's route or policy has no effect.")
-	codeIngressUnknownGateway = problem.Declare("ingress-unknown-gateway", problem.Warning, "Envoy serves an unknown Gateway",
-		"An Envoy is connected for a Gateway that does not exist, or is not accepted.")
-	codeIngressCertificateExpiring = problem.Declare("ingress-certificate-expiring", problem.Error|problem.Warning, "Gateway certificate expires soon or has expired",
-		"A certificate of a gateway in any region has expired, or [expires within a week](../ingress/set-up.md#certificates-that-expire).",
-		problem.HurtsAsError)
-	codeIngressUnprotected = problem.Declare("ingress-unprotected", problem.Error|problem.Warning, "Route may be public by mistake",
-		"A route may be public by mistake: the target of an edge policy does not exist, or another rule [takes its "+
-			"requests](objects.md#overlaps-with-protected-rules).")
-	codeJWTLenient = problem.Declare("jwt-lenient", problem.Warning, "JWT policy admits too many tokens",
-		"An EdgePolicy admits [the tokens of other applications, or tokens that never expire](../ingress/set-up.md#require-a-jwt).")
+	codeIngressRejected = problem.Ingress.Declare("ingress-rejected", problem.Error|problem.Warning, "Gateway or route is not accepted",
+		problem.See("objects.md#conditions"), problem.Has(problem.HurtsAsError))
+	codeIngressListenerInvalid = problem.Ingress.Declare("ingress-listener-invalid", problem.Error, "Gateway listener is invalid",
+		problem.Has(problem.HurtsAsError))
+	codeIngressNotReady       = problem.Ingress.Declare("ingress-not-ready", problem.Warning, "Gateways are not loaded yet")
+	codeIngressNotDeployed    = problem.Ingress.Declare("ingress-not-deployed", problem.Warning, "Gateway is not deployed")
+	codeIngressWithoutBackend = problem.Ingress.Declare("ingress-without-backend", problem.Error|problem.Warning,
+		"Gateway route has no usable backend", problem.Has(problem.HurtsAsError))
+	codeIngressRequestsFail = problem.Ingress.Declare("ingress-requests-fail", problem.Error, "Requests through a Gateway fail",
+		problem.Has(problem.HurtsAsError))
+	codeIngressShadowed            = problem.Ingress.Declare("ingress-shadowed", problem.Warning, "Part of a Gateway route has no effect")
+	codeIngressUnknownGateway      = problem.Ingress.Declare("ingress-unknown-gateway", problem.Warning, "Envoy serves an unknown Gateway")
+	codeIngressCertificateExpiring = problem.Ingress.Declare("ingress-certificate-expiring", problem.Error|problem.Warning,
+		"Gateway certificate expires soon or has expired",
+		problem.See("../ingress/set-up.md#certificates-that-expire"), problem.Has(problem.HurtsAsError))
+	codeIngressUnprotected = problem.Ingress.Declare("ingress-unprotected", problem.Error|problem.Warning,
+		"Route may be public by mistake", problem.See("objects.md#overlaps-with-protected-rules"))
+	codeJWTLenient = problem.Ingress.Declare("jwt-lenient", problem.Warning, "JWT policy admits too many tokens",
+		problem.See("../ingress/set-up.md#require-a-jwt"))
 )
-
-// Name is that of the examination.
-const Name = "ingress gateways"
 
 // expiryWarning is how long before its end a certificate is reported. ACME clients renew much earlier.
 const expiryWarning = 7 * 24 * time.Hour
@@ -94,34 +82,27 @@ type Snapshot struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: Name, Area: feature.Services}
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	if !s.Source.Ready() {
-		e.Skipped = true
 		if s.Source.WaitsForCluster() {
-			e.Problems = []feature.Problem{notReady(facts.Region)}
+			out = []feature.Problem{notReady(facts.Region)}
 		}
-		return []feature.Examination{e}
+		return out
 	}
-	reports := s.Source.Reports("")
 	if s.Faults != nil {
-		e.Problems = problemsOfEnvoys(s.Faults())
+		out = problemsOfEnvoys(s.Faults())
 	}
-	e.Skipped = len(reports)+len(e.Problems) == 0
-	for _, report := range reports {
-		e.Problems = append(e.Problems, problemsOf(report)...)
-	}
+	out = append(out, lists.FlatMap(s.Source.Reports(""), problemsOf)...)
 	for _, expiry := range s.Source.Expiries() {
 		if expiry.At.Sub(facts.Now) < expiryWarning {
-			e.Problems = append(e.Problems, expiring(expiry, facts.Now))
+			out = append(out, expiring(expiry, facts.Now))
 		}
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 func notReady(region string) feature.Problem {
 	return feature.Problem{
-		Severity: feature.Warning,
 		Code:     codeIngressNotReady,
 		Subject:  "ingress gateways",
 		Affects:  feature.OfRegion(region),
@@ -137,12 +118,10 @@ func problemsOfEnvoys(faults []ingress.Fault) (problems []feature.Problem) {
 		p := feature.Problem{Subject: "gateway/" + fault.Gateway.String(), Found: fault.Message, Affects: feature.OfGateway(fault.Gateway)}
 		switch fault.Cause {
 		case ingress.UnknownGateway:
-			p.Severity = feature.Warning
 			p.Code = codeIngressUnknownGateway
 			p.Expected = "each Envoy has a Gateway"
 			p.Action = "apply the Gateway, or stop that Envoy; compare the name with: federator get gateways"
 		case ingress.PortTaken:
-			p.Severity = feature.Error
 			p.Code = codeIngressListenerInvalid
 			p.Expected = "every listener is served"
 			p.Action = "change the listener's port, or print the bootstrap again with another --status-port"
@@ -167,7 +146,7 @@ func problemsOf(report compile.Report) (problems []feature.Problem) {
 	for _, effect := range effects {
 		p := problemFor(report.Origin.Kind, effect)
 		p.Subject, p.Found = report.Origin.String(), brief.List(messages[effect], 3)
-		p.Action += "; " + howToSee(report.Origin)
+		p.Action += "; " + feature.HowToSee(report.Origin)
 		p.Affects = feature.OfObject(report.Origin)
 		problems = append(problems, p)
 	}
@@ -217,17 +196,6 @@ func problemFor(kind traffic.Kind, effect compile.Effect) (p feature.Problem) {
 		p.Severity = feature.Error
 	}
 	return p
-}
-
-func howToSee(o traffic.Origin) string {
-	switch kind := o.Kind.StoredAs(); {
-	case o.Cluster == "":
-		return fmt.Sprintf("see it with: federator get %s %s/%s -o yaml", kind, o.Namespace, o.Name)
-	case o.Namespace == "":
-		return fmt.Sprintf("see it in cluster %s with: kubectl describe %s %s", o.Cluster, kind, o.Name)
-	default:
-		return fmt.Sprintf("see it in cluster %s with: kubectl -n %s describe %s %s", o.Cluster, o.Namespace, kind, o.Name)
-	}
 }
 
 // SecretName names the Secret of a certificate in a [feature.Scope].

@@ -14,9 +14,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeIngressNoEnvoy = problem.Declare("ingress-no-envoy", problem.Error|problem.Warning, "Gateway has no Envoy",
-	"A Gateway has no Envoy.",
-	problem.HurtsAsError)
+var codeIngressNoEnvoy = problem.Ingress.Declare("ingress-no-envoy", problem.Error|problem.Warning, "Gateway has no Envoy",
+	problem.Has(problem.HurtsAsError))
 
 const (
 	// firstEnvoyWithin is how long a new Gateway may be without an Envoy.
@@ -37,8 +36,7 @@ type presenceIn struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (u Unserved) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: Name + " and their Envoys", Area: feature.Services}
+func (u Unserved) Examine(facts *feature.Facts) (out []feature.Problem) {
 	complete := true
 	applied := map[traffic.Name][]presenceIn{}
 	for _, record := range feature.Records[Presence](facts, PresenceKind) {
@@ -48,7 +46,7 @@ func (u Unserved) Examine(facts *feature.Facts) []feature.Examination {
 			case !p.OfCluster:
 				applied[p.Gateway] = append(applied[p.Gateway], p)
 			case !p.Lost.IsZero():
-				e.Problems = append(e.Problems, lostInKubernetes(p, facts))
+				out = append(out, lostInKubernetes(p, facts))
 			}
 		}
 	}
@@ -62,13 +60,12 @@ func (u Unserved) Examine(facts *feature.Facts) []feature.Examination {
 		switch {
 		case g.Cluster != "" || !exists:
 		case len(applied[g.Name]) > 0:
-			e.Problems = append(e.Problems, lostOnMachines(applied[g.Name], complete, facts)...)
+			out = append(out, lostOnMachines(applied[g.Name], complete, facts)...)
 		case complete && facts.Now.Sub(at) >= firstEnvoyWithin:
-			e.Problems = append(e.Problems, neverServed(g.Name, at))
+			out = append(out, neverServed(g.Name, at))
 		}
 	}
-	e.Skipped = len(gateways) == 0
-	return []feature.Examination{e}
+	return out
 }
 
 func lost(p presenceIn) feature.Problem {
@@ -77,7 +74,6 @@ func lost(p presenceIn) feature.Problem {
 		last += ", at " + p.Last.String() + ","
 	}
 	return feature.Problem{
-		Severity: feature.Error,
 		Code:     codeIngressNoEnvoy,
 		Subject:  fmt.Sprintf("%s in cluster %s", feature.GatewayName(p.Gateway), p.cluster),
 		Affects:  feature.OfGateway(p.Gateway),

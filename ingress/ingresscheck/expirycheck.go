@@ -41,9 +41,8 @@ type FederationSnapshot struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s FederationSnapshot) Examine(facts *feature.Facts) []feature.Examination {
-	examinations := s.Snapshot.Examine(facts)
-	e := &examinations[0]
+func (s FederationSnapshot) Examine(facts *feature.Facts) []feature.Problem {
+	out := s.Snapshot.Examine(facts)
 	for _, cluster := range s.Expiries() {
 		for _, c := range cluster.Certificates {
 			p := expiring(compile.Expiry{Secret: c.Name, At: c.At}, facts.Now)
@@ -58,8 +57,8 @@ func (s FederationSnapshot) Examine(facts *feature.Facts) []feature.Examination 
 				p.Subject += " in cluster " + cluster.Cluster
 				p.Affects = feature.OfCluster(cluster.Cluster)
 			}
-			e.Problems = append(e.Problems, p)
+			out = append(out, p)
 		}
 	}
-	return examinations
+	return out
 }

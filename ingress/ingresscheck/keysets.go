@@ -10,18 +10,15 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeIngressKeySetUnavailable = problem.Declare("ingress-key-set-unavailable", problem.Error|problem.Warning, "JWT key set cannot be fetched",
-	"The Envoys of a Gateway cannot fetch the [key set](objects.md#jwt) of a login server.",
-	problem.HurtsAsError)
+var codeIngressKeySetUnavailable = problem.Ingress.Declare("ingress-key-set-unavailable", problem.Error|problem.Warning,
+	"JWT key set cannot be fetched", problem.See("objects.md#jwt"), problem.Has(problem.HurtsAsError))
 
 // KeySets returns the key sets that gateways cannot fetch. It is called only when it is examined.
 type KeySets func() []KeySetFailure
 
 // Examine implements [feature.Snapshot].
-func (k KeySets) Examine(*feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: Name + ": key sets", Area: feature.Services, Skipped: true}
-	e.Problems = lists.Map(k(), keySetUnavailable)
-	return []feature.Examination{e}
+func (k KeySets) Examine(*feature.Facts) []feature.Problem {
+	return lists.Map(k(), keySetUnavailable)
 }
 
 func keySetUnavailable(f KeySetFailure) feature.Problem {
@@ -48,6 +45,6 @@ func keySetUnavailable(f KeySetFailure) feature.Problem {
 		Affects:  feature.OfGateway(f.Gateway),
 		Expected: "the Envoys can fetch the keys of " + f.Policy.String(),
 		Found:    fmt.Sprintf("the Envoys at %s cannot fetch %s: %s; %s", brief.List(envoys, feature.MaxListed), f.URL, cause, effect),
-		Action:   "repair the login server, or correct jwks.url or jwks.caCertificates in the policy; " + howToSee(f.Policy),
+		Action:   "repair the login server, or correct jwks.url or jwks.caCertificates in the policy; " + feature.HowToSee(f.Policy),
 	}
 }

@@ -26,20 +26,15 @@ import (
 )
 
 var (
-	codeIngressDisabled = problem.DeclareForCluster("ingress-disabled", problem.Warning, "Ingress is disabled",
-		"Gateways name federator's class, but the installation has no [ingress](../ingress/set-up.md#on-kubernetes).")
-	codeIngressController = problem.DeclareForCluster("ingress-controller", problem.Error, "Ingress controller is not ready",
-		"The ingress controller is not ready.")
-	codeIngressCRDs = problem.DeclareForCluster("ingress-crds", problem.Error|problem.Warning|problem.Info, "Ingress CRDs are missing or too old",
-		"The CRD of EdgePolicy or some of the Gateway API are missing, or are too old.")
-	codeGatewayNotProgrammed = problem.DeclareForCluster("gateway-not-programmed", problem.Warning, "Gateway is not programmed",
-		"A Gateway or one of its listeners [does not work](../ingress/set-up.md#when-a-gateway-is-not-programmed).")
-	codeIngressInUse = problem.DeclareForCluster("ingress-in-use", problem.Warning, "Gateways are still in use",
-		"Gateways remain, and the command is about to stop serving them.")
+	codeIngressDisabled = problem.ClusterRoutes.Declare("ingress-disabled", problem.Warning, "Ingress is disabled",
+		problem.See("../ingress/set-up.md#on-kubernetes"))
+	codeIngressController = problem.ClusterRoutes.Declare("ingress-controller", problem.Error, "Ingress controller is not ready")
+	codeIngressCRDs       = problem.ClusterRoutes.Declare("ingress-crds", problem.Error|problem.Warning|problem.Info,
+		"Ingress CRDs are missing or too old")
+	codeGatewayNotProgrammed = problem.ClusterRoutes.Declare("gateway-not-programmed", problem.Warning, "Gateway is not programmed",
+		problem.See("../ingress/set-up.md#when-a-gateway-is-not-programmed"))
+	codeIngressInUse = problem.Installation.Declare("ingress-in-use", problem.Warning, "Gateways are still in use")
 )
-
-// Check names the examination of the ingress controller.
-const Check = "ingress controller"
 
 // Snapshot describes the ingress controller and the cluster's Gateways, as the command line sees them.
 type Snapshot struct {
@@ -134,15 +129,15 @@ func (s *Snapshot) gatewayNames() string {
 }
 
 // Examine reports what keeps Gateways from running.
-func (s *Snapshot) Examine(facts *installed.Facts) []feature.Examination {
-	e := feature.Examination{Name: Check}
+func (s *Snapshot) Examine(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	if !s.Enabled {
 		if len(s.gateways) > 0 {
 			e.Note(feature.Warning, codeIngressDisabled, "a controller for the Gateways "+s.gatewayNames(),
 				"this installation has no ingress",
 				facts.ViaChart("ingress.enabled=true", "run "+facts.Federator("install", "--ingress")))
 		}
-		return []feature.Examination{e}
+		return e
 	}
 	s.examineKinds(&e, facts)
 	if s.ControllerLacks != "" {
@@ -160,10 +155,10 @@ func (s *Snapshot) Examine(facts *installed.Facts) []feature.Examination {
 		e.Note(feature.Warning, codeGatewayNotProgrammed, "Gateway "+g.Namespace+"/"+g.Name+" to be programmed", reason,
 			"see "+facts.Kubectl("-n "+g.Namespace+" describe gateways."+gateway.GroupName+" "+g.Name))
 	}
-	return []feature.Examination{e}
+	return e
 }
 
-func (s *Snapshot) examineKinds(e *feature.Examination, facts *installed.Facts) {
+func (s *Snapshot) examineKinds(e *feature.Problems, facts *installed.Facts) {
 	missing := slices.DeleteFunc(slices.Clone(s.MissingKinds), func(resource string) bool { return resource == edgepolicy.Plural })
 	if len(missing) < len(s.MissingKinds) {
 		e.Note(feature.Error, codeIngressCRDs, "the CustomResourceDefinition of EdgePolicy",
@@ -200,8 +195,8 @@ func whyNotProgrammed(g *gateway.Gateway) string {
 }
 
 // ExamineRemoval names the Gateways that would lose their controller.
-func (s *Snapshot) ExamineRemoval() feature.Examination {
-	e := feature.Examination{Name: installed.Check}
+func (s *Snapshot) ExamineRemoval() []feature.Problem {
+	var e feature.Problems
 	if s.Enabled && len(s.gateways) > 0 {
 		e.Note(feature.Warning, codeIngressInUse, "no Gateways of federator",
 			s.gatewayNames()+"; their pods and load balancers remain, but follow no change, and a pod that restarts serves nothing",

@@ -13,17 +13,15 @@ import (
 )
 
 var (
-	codePublicDNSNotListening = problem.Declare("public-dns-not-listening", problem.Error, "Public DNS port cannot be opened",
-		"The replica cannot open an address in `publicDNS.listen`.")
-	codePublicNameRefused = problem.Declare("public-name-refused", problem.Warning, "Host name is not published",
-		"A host name of a Gateway is in the public zone, but [is not published](../ingress/global-failover.md#who-may-use-a-host-name).")
-	codePublicDNSUnknownRegion = problem.Declare("public-dns-unknown-region", problem.Warning, "Public DNS names an unknown region",
-		"`publicDNS.clients` lists an unknown region.")
-	codePublicGatewayDegraded = problem.Declare("public-gateway-degraded", problem.Warning, "Gateway has no valid public certificate",
-		"An Envoy is ready, but its certificate for a public host name is missing, has expired or is for other names.")
-	codePublicAddressShared = problem.Declare("public-address-shared", problem.Warning, "Regions share a public address",
-		"Several regions publish the `addresses` of one Gateway, so public DNS [cannot choose a "+
-			"region](ingress.md#public-addresses).")
+	codePublicDNSNotListening = problem.PublicDNS.Declare("public-dns-not-listening", problem.Error, "Public DNS port cannot be opened")
+	codePublicNameRefused     = problem.PublicDNS.Declare("public-name-refused", problem.Warning, "Host name is not published",
+		problem.See("../ingress/global-failover.md#who-may-use-a-host-name"))
+	codePublicDNSUnknownRegion = problem.PublicDNS.Declare("public-dns-unknown-region", problem.Warning,
+		"Public DNS names an unknown region")
+	codePublicGatewayDegraded = problem.PublicDNS.Declare("public-gateway-degraded", problem.Warning,
+		"Gateway has no valid public certificate")
+	codePublicAddressShared = problem.PublicDNS.Declare("public-address-shared", problem.Warning, "Regions share a public address",
+		problem.See("ingress.md#public-addresses"))
 )
 
 // Snapshot is the state of public DNS in one replica.
@@ -43,14 +41,9 @@ type Report struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
+func (s Snapshot) Examine(f *feature.Facts) []feature.Problem {
 	problems := slices.Concat(s.closedSockets(), s.unpublishedNames(), s.degradedGateways(), s.sharedAddresses(), s.unknownRegions(f))
-	for i := range problems {
-		if problems[i].Affects.IsZero() {
-			problems[i].Affects = feature.OfRegion(f.Region)
-		}
-	}
-	return []feature.Examination{{Name: "public DNS", Area: feature.Other, Skipped: s.Config.Zone == "", Problems: problems}}
+	return feature.OfRegion(f.Region).Cover(problems)
 }
 
 func (s Snapshot) closedSockets() []feature.Problem {
@@ -58,7 +51,7 @@ func (s Snapshot) closedSockets() []feature.Problem {
 		return nil
 	}
 	return []feature.Problem{{
-		Severity: feature.Error, Code: codePublicDNSNotListening, Subject: "replica " + s.Replica,
+		Code: codePublicDNSNotListening, Subject: "replica " + s.Replica,
 		Expected: "it serves zone " + s.Config.Zone,
 		Found:    brief.List(s.Obstacles, feature.MaxListed),
 		Action:   "free the address, or change publicDNS.listen; the replica keeps trying",
@@ -72,7 +65,7 @@ func (s Snapshot) unpublishedNames() (problems []feature.Problem) {
 	}
 	for _, gateway := range slices.SortedFunc(maps.Keys(reasons), traffic.Name.Compare) {
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning, Code: codePublicNameRefused, Subject: "Gateway " + gateway.String(),
+			Code: codePublicNameRefused, Subject: "Gateway " + gateway.String(),
 			Affects:  feature.OfGateway(gateway),
 			Expected: "its host names in zone " + s.Config.Zone + " lead to it",
 			Found:    brief.List(reasons[gateway], feature.MaxListed),
@@ -85,7 +78,6 @@ func (s Snapshot) unpublishedNames() (problems []feature.Problem) {
 func (s Snapshot) degradedGateways() (problems []feature.Problem) {
 	for _, gateway := range slices.SortedFunc(maps.Keys(s.Defects), traffic.Name.Compare) {
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning,
 			Code:     codePublicGatewayDegraded,
 			Subject:  "Gateway " + gateway.String(),
 			Affects:  feature.OfGateway(gateway),
@@ -100,7 +92,6 @@ func (s Snapshot) degradedGateways() (problems []feature.Problem) {
 func (s Snapshot) sharedAddresses() (problems []feature.Problem) {
 	for _, gateway := range slices.SortedFunc(maps.Keys(s.SharedAddresses), traffic.Name.Compare) {
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning,
 			Code:     codePublicAddressShared,
 			Subject:  "Gateway " + gateway.String(),
 			Affects:  feature.OfGateway(gateway),
@@ -120,7 +111,7 @@ func (s Snapshot) unknownRegions(f *feature.Facts) []feature.Problem {
 		return nil
 	}
 	return []feature.Problem{{
-		Severity: feature.Warning, Code: codePublicDNSUnknownRegion, Subject: "replica " + s.Replica,
+		Code: codePublicDNSUnknownRegion, Subject: "replica " + s.Replica,
 		Expected: "publicDNS.clients lists regions of this federation",
 		Found:    "it lists " + brief.List(unknown, feature.MaxListed) + ", whose clients may not get the nearest region",
 		Action:   "ignore this if the region has yet to join; otherwise correct the name, and restart the replica",

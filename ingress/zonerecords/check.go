@@ -9,13 +9,13 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codePublicRecordRefused = problem.Declare("public-record-refused", problem.Warning, "DNSRecord is not served",
-	"A [DNSRecord](../ingress/acme.md#static-records) is not served.")
+var codePublicRecordRefused = problem.PublicDNS.Declare("public-record-refused", problem.Warning, "DNSRecord is not served",
+	problem.See("../ingress/acme.md#static-records"))
 
 type snapshot struct{ table *Table }
 
 // Examine implements [feature.Snapshot].
-func (s snapshot) Examine(f *feature.Facts) []feature.Examination {
+func (s snapshot) Examine(f *feature.Facts) []feature.Problem {
 	reasons := map[string]string{}
 	if c := s.table.current.Load(); c != nil {
 		maps.Copy(reasons, c.refused)
@@ -32,7 +32,7 @@ func (s snapshot) Examine(f *feature.Facts) []feature.Examination {
 type withoutZone struct{}
 
 // Examine implements [feature.Snapshot].
-func (withoutZone) Examine(f *feature.Facts) []feature.Examination {
+func (withoutZone) Examine(f *feature.Facts) []feature.Problem {
 	reasons := map[string]string{}
 	for _, o := range f.Living(staticKind) {
 		reasons[o.Name] = "the replicas of region " + f.Region + " have no public zone"
@@ -40,11 +40,9 @@ func (withoutZone) Examine(f *feature.Facts) []feature.Examination {
 	return examine(f, reasons, "set publicDNS.zone on every replica to serve the record")
 }
 
-func examine(f *feature.Facts, reasons map[string]string, action string) []feature.Examination {
-	e := feature.Examination{Name: "DNS records", Area: feature.Other, Skipped: len(f.Living(staticKind)) == 0}
+func examine(f *feature.Facts, reasons map[string]string, action string) (out []feature.Problem) {
 	for _, name := range slices.Sorted(maps.Keys(reasons)) {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codePublicRecordRefused,
 			Subject:  "dnsrecord/" + name,
 			Affects:  feature.OfRegion(f.Region),
@@ -53,5 +51,5 @@ func examine(f *feature.Facts, reasons map[string]string, action string) []featu
 			Action:   action + "; see it with: federator get dnsrecord " + name,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

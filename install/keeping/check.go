@@ -19,15 +19,14 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-var codeNotKept = problem.DeclareForCluster("name-not-kept", problem.Warning, "Service does not keep its name",
-	"A Service's name is not [kept](services.md#kept-names) as its ServiceExport asks, or has nowhere to fail over to.")
+var codeNotKept = problem.Installation.Declare("name-not-kept", problem.Warning, "Service does not keep its name",
+	problem.See("services.md#kept-names"))
 
-var codeHeld = problem.DeclareForCluster("name-held", problem.Error, "Service does not follow its pods",
-	"A Service's selector has [federator's key](services.md#the-full-form), and no replica is ready to list its endpoints or to remove the key.")
+var codeHeld = problem.Installation.Declare("name-held", problem.Error, "No replica is ready to maintain a held Service",
+	problem.See("services.md#the-full-form"))
 
-var codeSharesData = problem.DeclareForCluster("kept-name-has-data", problem.Warning, "Service with its own data fails over",
-	"A Service that may have its own data [keeps its name](../failover/keep-name.md#services-with-data), so its calls can reach that of "+
-		"another cluster.")
+var codeSharesData = problem.Installation.Declare("kept-name-has-data", problem.Warning, "Service with its own data fails over",
+	problem.See("../failover/keep-name.md#services-with-data"))
 
 // unprocessed explains an export without the condition.
 const unprocessed = "the ServiceExport is not valid, or no replica has processed it"
@@ -93,20 +92,20 @@ func LookAtHeld(ctx context.Context, c *laptop.Cluster) installed.Snapshot {
 }
 
 // Examine prints the patch for each of them.
-func (all held) Examine(facts *installed.Facts) []feature.Examination {
-	e := feature.Examination{Name: installed.Check}
+func (all held) Examine(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	for _, s := range all[:min(len(all), installed.MaxProblems)] {
 		patch := fmt.Sprintf(`patch service %s -p '{"spec":{"selector":{%q:null}}}'`, s.Name, keptname.Key)
 		e.Note(feature.Error, codeHeld, fmt.Sprintf("Service %s/%s to follow its pods", s.Namespace, s.Name),
 			"its selector has the key "+keptname.Key+", and no replica is ready",
 			facts.In(s.Namespace).KubectlInNamespace(patch)+"\nor for all names, with their added endpoints: "+facts.Federator("names release", ""))
 	}
-	return []feature.Examination{e}
+	return e
 }
 
 // Examine reports the names that are not kept as their exports ask.
-func (all requests) Examine(facts *installed.Facts) []feature.Examination {
-	e := feature.Examination{Name: installed.Check}
+func (all requests) Examine(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	for _, x := range all.unconfirmed {
 		export := "export " + x.name + " -n " + x.namespace
 		confirm := "--keep-name"
@@ -134,5 +133,5 @@ func (all requests) Examine(facts *installed.Facts) []feature.Examination {
 			fmt.Sprintf("the name of Service %s/%s to be kept in the form %.20q", x.Namespace, x.Name, x.Annotations[keptname.Annotation]),
 			why, action)
 	}
-	return []feature.Examination{e}
+	return e
 }

@@ -34,7 +34,7 @@ func TestExamineReportsNamesThatAreNotKeptAsAsked(t *testing.T) {
 		if c.status != "" {
 			export.Status.Conditions = []metav1.Condition{{Type: keptname.Condition, Status: c.status, Reason: c.reason}}
 		}
-		if got := (requests{exports: []mcsv1beta1.ServiceExport{export}}).Examine(&installed.Facts{})[0].Problems; len(got) != c.want {
+		if got := (requests{exports: []mcsv1beta1.ServiceExport{export}}).Examine(&installed.Facts{}); len(got) != c.want {
 			t.Errorf("%s: got %v, want %d problems", name, got, c.want)
 		}
 	}
@@ -45,7 +45,7 @@ func TestLookAtHeldPrintsThePatch(t *testing.T) {
 		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.ServiceSpec{Selector: selector}}
 	}
 	cluster := &laptop.Cluster{Core: fake.NewSimpleClientset(service("web", map[string]string{keptname.Key: "true"}), service("cart", nil))}
-	problems := LookAtHeld(t.Context(), cluster).Examine(&installed.Facts{})[0].Problems
+	problems := LookAtHeld(t.Context(), cluster).Examine(&installed.Facts{})
 	const patch = `patch service web -p '{"spec":{"selector":{"federator.dev/held":null}}}'`
 	if len(problems) != 1 || problems[0].Severity != feature.Error || !strings.Contains(problems[0].Action, patch) {
 		t.Errorf("got %+v, want one error with %s", problems, patch)

@@ -14,9 +14,8 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-var codeNeeded = problem.DeclareForCluster("names-stop-working", problem.Warning, "Names depend on the replicas",
-	"`uninstall` or `unlink` is about to stop the replicas that write all ready endpoints of some [kept "+
-		"names](services.md#kept-names).")
+var codeNeeded = problem.Installation.Declare("names-stop-working", problem.Warning, "Names depend on the replicas",
+	problem.See("services.md#kept-names"))
 
 // whyDependent returns why a name works only with federator's slices, or "".
 func whyDependent(n keptname.Name) string {
@@ -49,10 +48,10 @@ func LookAtDependents(ctx context.Context, c *laptop.Cluster) installed.Snapshot
 }
 
 // Examine lists all those names.
-func (d *dependentNames) Examine(*installed.Facts) []feature.Examination {
+func (d *dependentNames) Examine(*installed.Facts) []feature.Problem {
 	const expected = "no Service name that works only with federator"
 	const action = "first give each of these Services a selector that matches ready pods"
-	e := feature.Examination{Name: installed.Check}
+	var e feature.Problems
 	if len(d.names) > 0 {
 		e.Note(feature.Warning, codeNeeded, expected, "these names will stop working: "+strings.Join(d.names, ", "), action)
 	}
@@ -60,7 +59,7 @@ func (d *dependentNames) Examine(*installed.Facts) []feature.Examination {
 		e.Note(feature.Warning, codeNeeded, expected, "they cannot be listed: "+d.unseen.Error(),
 			"look for ServiceExports with the annotation "+keptname.Annotation+", and "+action)
 	}
-	return []feature.Examination{e}
+	return e
 }
 
 // Remaining describes what federator has added to kept names. It is empty if nothing is found.

@@ -92,7 +92,7 @@ func TestCheckNamesKeptServicesWithUnconfirmedData(t *testing.T) {
 	if got := LookAtRequests(t.Context(), cluster).(requests).unconfirmed; len(got) != 1 || got[0].name != "db" {
 		t.Errorf("got %v, want only db", got)
 	}
-	advice := LookAtRequests(t.Context(), cluster).Examine(&installed.Facts{})[0].Problems[0].Action
+	advice := LookAtRequests(t.Context(), cluster).Examine(&installed.Facts{})[0].Action
 	if !strings.Contains(advice, "--keep-name=full") {
 		t.Errorf("got the advice %q, want one that keeps the full form", advice)
 	}

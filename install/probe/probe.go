@@ -33,14 +33,10 @@ import (
 )
 
 var (
-	codeProbe = problem.DeclareForCluster("probe", problem.Error, "Test call failed",
-		"A step of [`check --probe`](../install/kubernetes.md#try-real-calls) failed.")
-	codeProbeLeftover = problem.DeclareForCluster("probe-leftover", problem.Warning, "Test namespace was not deleted",
-		"The namespace of `check --probe` could not be deleted.")
+	codeProbe = problem.Probe.Declare("probe", problem.Error, "Test call failed",
+		problem.See("../install/kubernetes.md#try-real-calls"))
+	codeProbeLeftover = problem.Probe.Declare("probe-leftover", problem.Warning, "Test namespace was not deleted")
 )
-
-// Check is the name of the probe among the checks.
-const Check = "probe"
 
 // Options configure a probe.
 type Options struct {
@@ -129,9 +125,9 @@ func Run(ctx context.Context, clusters []*laptop.Cluster, o Options) ([]*pb.Prob
 	})
 	var problems []*pb.Problem
 	for _, c := range r.clusters {
-		for _, p := range c.found.Problems {
+		for _, p := range c.found {
 			p.Subject = "context " + c.Context
-			problems = append(problems, p.Proto(Check))
+			problems = append(problems, p.Proto())
 		}
 	}
 	return problems, ctx.Err()
@@ -148,7 +144,7 @@ func (r *run) trySteps(ctx context.Context) {
 			}
 		})
 		cancel()
-		if ctx.Err() != nil || slices.ContainsFunc(clusters, func(c *cluster) bool { return len(c.found.Problems) > 0 }) {
+		if ctx.Err() != nil || slices.ContainsFunc(clusters, func(c *cluster) bool { return len(c.found) > 0 }) {
 			return
 		}
 		if len(clusters) > 0 {

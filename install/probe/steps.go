@@ -31,7 +31,7 @@ type cluster struct {
 	run   *run
 	at    installed.Target
 	index int
-	found feature.Examination
+	found feature.Problems
 	// replica is the template of the replicas' pods, and sidecars are their settings.
 	replica  corev1.PodSpec
 	sidecars inject.Installation

@@ -1,26 +1,40 @@
-// Package problem declares the codes of the problems that "federator check" reports.
+// Package problem declares the kinds of problems that "federator check" reports, on replicas and in Kubernetes clusters alike.
 //
-// A package declares each of its codes once, in a package-level variable next to the code that reports it:
+// A package declares each of its kinds once, in a package-level variable next to the code that finds it:
 //
-//	var codeDiskSlow = problem.Declare("disk-slow", problem.Warning, "Disk is slow", "Writes to the disk take too long.")
+//	var codeStreamStale = problem.Regions.Declare("stream-stale", problem.Warning, "Region's data is stale",
+//		problem.See("../operate/recover.md#data-of-a-region-is-stale"), problem.Follows(problem.PausedReplica))
 //
-// A [Trait] at the end gives the problem its rank and its causes.
-//
-// A finding needs a [Code], and only a declaration returns one. The web page takes its titles from the declarations,
-// and "make manual" writes docs/reference/problems.md from them.
+// That code reports whatever it sees, and knows nothing of other problems. The declaration says when a finding shows, what
+// hides it, and what it follows from. The web page takes its titles from the declarations, and "make manual" writes
+// docs/reference/problems.md from them.
 package problem
 
 import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
-// Code identifies a kind of problem.
-type Code struct{ name string }
+// Kind describes a kind of problem. It is never changed after its declaration.
+type Kind struct {
+	// Code identifies it for users and for other replicas, such as "disk-slow".
+	Code string
+	// Title says in a few words what is wrong. It is plain text.
+	Title      string
+	Topic      Topic
+	Severities Severities
 
-// String returns the code as users and other replicas see it, such as "disk-slow".
-func (c Code) String() string { return c.name }
+	// Options set the remaining fields, and describe them.
+	Manual                              string
+	Impact                              Impact
+	Follows, HiddenBy                   []Cause
+	ShowsAfter, InformsAfter, EndsAfter time.Duration
+}
+
+// String returns the code.
+func (k *Kind) String() string { return k.Code }
 
 // Severities is the set of severities with which a problem can be reported.
 type Severities uint8
@@ -42,84 +56,71 @@ func (s Severities) Names() (names []string) {
 	return names
 }
 
-// Trait says how a problem ranks among others, and how it can be their cause or their effect.
-type Trait uint16
+// Worst returns the first of the [Severities.Names].
+func (s Severities) Worst() string { return s.Names()[0] }
 
-// The traits. A problem without any is a risk or a fault of the control plane, and stands by itself.
+// kinds is written only while packages are initialized, so it needs no lock.
+var kinds = map[string]*Kind{}
+
+// Declare declares a kind of problem. It panics if the code is already declared.
+func (t Topic) Declare(code string, severities Severities, title string, options ...Option) *Kind {
+	if kinds[code] != nil {
+		panic("the problem " + code + " is declared twice")
+	}
+	k := &Kind{Code: code, Title: title, Topic: t, Severities: severities}
+	for _, set := range options {
+		set(k)
+	}
+	kinds[code] = k
+	return k
+}
+
+// All returns the kinds that the packages of this program declare, ordered by code.
+func All() []*Kind {
+	return slices.SortedFunc(maps.Values(kinds), func(a, b *Kind) int { return strings.Compare(a.Code, b.Code) })
+}
+
+// Lookup returns the kind of a code. It is empty for an unknown code, which a replica of another release can report.
+func Lookup(code string) *Kind {
+	if k := kinds[code]; k != nil {
+		return k
+	}
+	return &Kind{}
+}
+
+// Option sets a field of a [Kind].
+type Option func(*Kind)
+
+// See names the page of the manual that explains the problem, relative to docs/reference.
+func See(link string) Option { return func(k *Kind) { k.Manual = link } }
+
+// Follows lists the problem beneath one of these causes, if that is found too.
+func Follows(causes ...Cause) Option { return func(k *Kind) { k.Follows = causes } }
+
+// HiddenBy drops the problem if the same replica finds one of these causes, which makes the finding wrong or meaningless.
+func HiddenBy(causes ...Cause) Option { return func(k *Kind) { k.HiddenBy = causes } }
+
+// ShowsAfter drops a finding until it has lasted so long. Like the other times, it counts from the finding's Since.
+func ShowsAfter(d time.Duration) Option { return func(k *Kind) { k.ShowsAfter = d } }
+
+// InformsAfter lowers a finding to information when it is so old.
+func InformsAfter(d time.Duration) Option { return func(k *Kind) { k.InformsAfter = d } }
+
+// EndsAfter drops a finding when it is so old.
+func EndsAfter(d time.Duration) Option { return func(k *Kind) { k.EndsAfter = d } }
+
+// Impact says what a problem does besides being a risk, or a fault of the control plane. It decides the order of problems.
+type Impact int
+
+// The impacts.
 const (
 	// HurtsAsError means that calls fail or are slow when the problem is an error, and HurtsAsWarning also when it is a warning.
-	// Such problems are listed first.
-	HurtsAsError Trait = 1 << iota
+	HurtsAsError Impact = iota + 1
 	HurtsAsWarning
-	// Timeout is found when heartbeats, probes or calls between replicas take too long, so a paused replica can cause it.
-	Timeout
-	// OfRaft is a timeout of a whole region that one of its own replicas can cause.
-	OfRaft
-	// LostRegion can cause the problems of a region or a cluster (OfPlace), and those of a service's endpoints there (OfEndpoints).
-	LostRegion
-	OfPlace
-	OfEndpoints
-	// ServerFault says which servers of a service fail. It can cause a Symptom, which is what the callers see.
-	ServerFault
-	Symptom
-	// CountsCalls means that the problem rests on counted calls, which show whether a certain caller is affected.
-	CountsCalls
+	// Misleads means that the other findings are uncertain. As a warning the problem comes first, and as information it shows
+	// only if another one follows from it.
+	Misleads
 )
 
-// Declaration describes a kind of problem.
-type Declaration struct {
-	Code       string
-	Severities Severities
-	// Title says in a few words what is wrong. It is plain text.
-	Title string
-	// Meaning is the text for docs/reference/problems.md, in Markdown.
-	Meaning string
-	traits  Trait
-}
-
-// registry has declarations by their code. It is written only while packages are initialized, so it needs no lock.
-type registry map[string]Declaration
-
-// The two lists are separate because some released codes, such as "isolated", are in both.
-var ofReplicas, ofClusters = registry{}, registry{}
-
-// Declare declares a problem that replicas report. It panics if the code is already declared.
-func Declare(code string, severities Severities, title, meaning string, traits ...Trait) Code {
-	d := Declaration{Code: code, Severities: severities, Title: title, Meaning: meaning}
-	for _, trait := range traits {
-		d.traits |= trait
-	}
-	return ofReplicas.add(d)
-}
-
-// DeclareForCluster is like [Declare] for a problem that the command line finds in a Kubernetes cluster.
-func DeclareForCluster(code string, severities Severities, title, meaning string) Code {
-	return ofClusters.add(Declaration{Code: code, Severities: severities, Title: title, Meaning: meaning})
-}
-
-func (r registry) add(d Declaration) Code {
-	if _, exists := r[d.Code]; exists {
-		panic("the problem " + d.Code + " is declared twice")
-	}
-	r[d.Code] = d
-	return Code{d.Code}
-}
-
-func (r registry) sorted() []Declaration {
-	return slices.SortedFunc(maps.Values(r), func(a, b Declaration) int { return strings.Compare(a.Code, b.Code) })
-}
-
-// OfReplicas returns what the packages of this program have passed to [Declare], ordered by code.
-func OfReplicas() []Declaration { return ofReplicas.sorted() }
-
-// OfClusters returns what the packages of this program have passed to [DeclareForCluster], ordered by code.
-func OfClusters() []Declaration { return ofClusters.sorted() }
-
-// Lookup returns the declaration of a code that a replica has reported. A newer replica can report an unknown code.
-func Lookup(code string) (Declaration, bool) {
-	d, known := ofReplicas[code]
-	return d, known
-}
-
-// Has reports whether a code that a replica has reported was declared with a trait.
-func Has(code string, trait Trait) bool { return ofReplicas[code].traits&trait != 0 }
+// Has sets the impact.
+func Has(impact Impact) Option { return func(k *Kind) { k.Impact = impact } }

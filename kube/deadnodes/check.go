@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeNodeUnreachable = problem.Declare("node-unreachable", problem.Warning, "Node does not answer",
-	"A [node does not answer](failover.md#dead-nodes), so its endpoints are withdrawn.")
+var codeNodeUnreachable = problem.Services.Declare("node-unreachable", problem.Warning, "Node does not answer",
+	problem.See("failover.md#dead-nodes"))
 
 // Snapshot has the withdrawn pods of each service. The slices are never modified.
 type Snapshot map[catalog.ServiceName][]Pod
@@ -50,17 +50,15 @@ func (w *Watcher) Snapshot() feature.Snapshot {
 }
 
 // Examine implements [feature.Snapshot].
-func (r Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+func (r Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	services := map[string][]catalog.ServiceName{} // by node, once for each endpoint
 	for _, service := range slices.SortedFunc(maps.Keys(r), catalog.ServiceName.Compare) {
 		for _, pod := range r[service] {
 			services[pod.Node.Name] = append(services[pod.Node.Name], service)
 		}
 	}
-	e := feature.Examination{Name: "nodes of exported pods", Area: feature.Services, Skipped: true}
 	for _, name := range slices.Sorted(maps.Keys(services)) {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeNodeUnreachable,
 			Subject:  "node " + name + " in cluster " + facts.Cluster,
 			Expected: "a node with ready pods answers",
@@ -69,5 +67,5 @@ func (r Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			Action:   "check the node and its network: kubectl describe node " + name,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -14,16 +14,13 @@ import (
 	"github.com/federator/federator/kube/laptop"
 )
 
-// Check names the examination of the installation itself.
-const Check = "installation"
-
 // The limits of a report: the names in one problem, and the problems of one code.
 const MaxNamed, MaxProblems = 10, 20
 
 // Snapshot is what a feature has read from a cluster for "federator check --context". It is the counterpart of a
 // replica's [feature.Snapshot], and does no I/O either. The subject of its problems is the cluster.
 type Snapshot interface {
-	Examine(*Facts) []feature.Examination
+	Examine(*Facts) []feature.Problem
 }
 
 // Facts are what every check of a cluster may read. State that belongs to one feature is in that feature's [Snapshot].

@@ -9,8 +9,8 @@ import (
 	"github.com/federator/federator/kube/pod"
 )
 
-var codeHelm = problem.DeclareForCluster("helm", problem.Error|problem.Warning, "Helm manages the installation",
-	"The installation comes from the [Helm chart](../install/helm.md), so `install` and `uninstall` do not change it.")
+var codeHelm = problem.Installation.Declare("helm", problem.Error|problem.Warning, "Helm manages the installation",
+	problem.See("../install/helm.md"))
 
 // The Helm chart owns the objects of its installation. The commands do not apply or delete them,
 // because Helm, Argo CD or Flux would revert the change or fail at the next upgrade.
@@ -92,8 +92,8 @@ func (t Target) AdaptAdvice(problems []*pb.Problem) {
 }
 
 // ExamineInstall refuses to install over a Helm installation.
-func (t Target) ExamineInstall() feature.Examination {
-	e := feature.Examination{Name: Check}
+func (t Target) ExamineInstall() []feature.Problem {
+	var e feature.Problems
 	if t.Helm {
 		e.Note(feature.Error, codeHelm, "an installation that this command may change", t.helmOwner(),
 			"change the chart's values, and run helm upgrade or sync your GitOps application; see docs/install/helm.md")
@@ -102,8 +102,8 @@ func (t Target) ExamineInstall() feature.Examination {
 }
 
 // ExamineUninstall refuses to delete a Helm installation.
-func (t Target) ExamineUninstall() feature.Examination {
-	e := feature.Examination{Name: Check}
+func (t Target) ExamineUninstall() []feature.Problem {
+	var e feature.Problems
 	if !t.Helm {
 		return e
 	}
@@ -119,8 +119,8 @@ func (t Target) ExamineUninstall() feature.Examination {
 }
 
 // ExamineStop warns that Helm would start the replicas again after they were stopped.
-func (t Target) ExamineStop(replicas int) feature.Examination {
-	e := feature.Examination{Name: Check}
+func (t Target) ExamineStop(replicas int) []feature.Problem {
+	var e feature.Problems
 	if t.Helm && replicas > 0 {
 		e.Note(feature.Warning, codeHelm, "replicas that stay stopped",
 			t.helmOwner()+", so an upgrade or a GitOps sync would start them again",

@@ -15,9 +15,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeNoClustersetIP = problem.Declare("no-clusterset-ip", problem.Error, "Pods cannot resolve a service",
-	"Pods ask for a service that has [no clusterset IP](dns.md#clients-inside-a-kubernetes-cluster) in their cluster, and whose "+
-		"endpoints they cannot call at the service's ports.")
+var codeNoClustersetIP = problem.Services.Declare("no-clusterset-ip", problem.Error, "Pods cannot resolve a service",
+	problem.See("dns.md#clients-inside-a-kubernetes-cluster"))
 
 // reportFor is how long a service is reported after its last query.
 const reportFor = time.Minute
@@ -64,8 +63,7 @@ type Service struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "clusterset IPs that pods ask for", Area: feature.Clients, Skipped: true}
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	for _, service := range s {
 		name := service.Name
 		cause := "the cluster has no namespace " + name.Namespace + ", so the service is not imported"
@@ -75,8 +73,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			action = "look for other problems of the cluster's imports, and read the conditions: " +
 				"kubectl -n " + name.Namespace + " describe serviceimport " + name.Name
 		}
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Error,
+		out = append(out, feature.Problem{
 			Code:     codeNoClustersetIP,
 			Subject:  name.String() + " in cluster " + facts.Cluster,
 			Affects:  feature.Scope{Services: []catalog.ServiceName{name}, Clusters: []string{facts.Cluster}},
@@ -85,5 +82,5 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			Action:   action,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/federator/federator/source/hostnames/lookup"
 )
 
-var codeHostNameUnresolved = problem.Declare("host-name-unresolved", problem.Error|problem.Warning, "Endpoint's host name does not resolve",
-	"The [host name of an endpoint](objects.md#host-names) does not resolve.",
-	problem.HurtsAsError)
+var codeHostNameUnresolved = problem.Services.Declare("host-name-unresolved", problem.Error|problem.Warning,
+	"Endpoint's host name does not resolve", problem.See("objects.md#host-names"), problem.Has(problem.HurtsAsError))
 
 // Feature runs the resolver of applied services. file is nil if the replica has no services file.
 func Feature(applied *Applied, file *Source) feature.Feature {
@@ -30,15 +29,13 @@ type snapshot struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s snapshot) Examine(*feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "host names of endpoints", Area: feature.Services, Skipped: true}
+func (s snapshot) Examine(*feature.Facts) (out []feature.Problem) {
 	examine := func(sets []*catalog.EndpointSet, names *lookup.Tracker) {
 		for _, set := range sets {
-			e.Skipped = false
 			published := s.applied.catalog.Set(s.applied.self.Region, set.SetKey)
 			for _, name := range hostnames.Names(set) {
 				if status := names.Status(name); status.Known && len(status.Addresses) == 0 {
-					e.Problems = append(e.Problems, Unresolved(set.SetKey, name, status, len(hostnames.Addresses(published, name))))
+					out = append(out, Unresolved(set.SetKey, name, status, len(hostnames.Addresses(published, name))))
 				}
 			}
 		}
@@ -47,7 +44,7 @@ func (s snapshot) Examine(*feature.Facts) []feature.Examination {
 	if s.file != nil {
 		examine(s.file.sets(), s.file.names)
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 // Unresolved is the problem of a name whose lookup fails. kept is the number of its published addresses.

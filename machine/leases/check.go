@@ -16,16 +16,12 @@ import (
 )
 
 var (
-	codeLeaseNotRenewed = problem.Declare("lease-not-renewed", problem.Warning, "Machines do not renew their leases",
-		"Registered endpoints have been [held and probed](consistency.md#leases-of-machines) for 30 s, because their machines do "+
-			"not reach the replicas.",
-		problem.Timeout)
-	codeRegistrationNotPublished = problem.Declare("registration-not-published", problem.Error, "Registration is not published",
-		"What a machine has registered or withdrawn has not been written to Raft for 30 s.",
-		problem.Timeout)
-	codeRegistrationRefused = problem.Declare("registration-refused", problem.Warning, "Registration was refused",
-		"A machine registers an endpoint that its token does not allow, or that "+
-			"[conflicts](consistency.md#several-sources-of-one-service) with the service.")
+	codeLeaseNotRenewed = problem.Services.Declare("lease-not-renewed", problem.Warning, "Machines do not renew their leases",
+		problem.See("consistency.md#leases-of-machines"), problem.Follows(problem.PausedReplica))
+	codeRegistrationNotPublished = problem.Services.Declare("registration-not-published", problem.Error, "Registration is not published",
+		problem.Follows(problem.PausedReplica), problem.ShowsAfter(reportAfter))
+	codeRegistrationRefused = problem.Services.Declare("registration-refused", problem.Warning, "Registration was refused",
+		problem.See("consistency.md#several-sources-of-one-service"))
 )
 
 // reportAfter is how long a lease is held, or a change is unpublished, before check reports it. Machines need
@@ -43,7 +39,7 @@ func (k *Keeper) Feature(l net.Listener) feature.Feature {
 // lazySnapshot walks the leases only when it is examined, because the status does not need them.
 type lazySnapshot struct{ keeper *Keeper }
 
-func (l lazySnapshot) Examine(f *feature.Facts) []feature.Examination {
+func (l lazySnapshot) Examine(f *feature.Facts) []feature.Problem {
 	var s Snapshot
 	l.keeper.change(func(time.Time) {
 		if t := l.keeper.table; t != nil {
@@ -114,17 +110,15 @@ func (t *table) snapshot() Snapshot {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "registered machines", Area: feature.Services, Skipped: len(s.Services) == 0}
+func (s Snapshot) Examine(f *feature.Facts) (out []feature.Problem) {
 	for _, service := range s.Services {
 		subject := fmt.Sprintf("service %s in cluster %s", service.Name, s.Cluster)
 		if p, found := notRenewed(subject, service.Held, f.Now); found {
 			p.Affects = feature.OfService(service.Name)
-			e.Problems = append(e.Problems, p)
+			out = append(out, p)
 		}
-		if since := service.WaitingSince; !since.IsZero() && f.Now.Sub(since) >= reportAfter {
-			e.Problems = append(e.Problems, feature.Problem{
-				Severity: feature.Error,
+		if since := service.WaitingSince; !since.IsZero() {
+			out = append(out, feature.Problem{
 				Code:     codeRegistrationNotPublished,
 				Subject:  subject,
 				Affects:  feature.OfService(service.Name),
@@ -135,8 +129,7 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 			})
 		}
 	}
-	e.Problems = slices.Concat(e.Problems, s.refusals(), s.turnedAway(f.Now), s.neverPassed(f), lostServices(f))
-	return []feature.Examination{e}
+	return slices.Concat(out, s.refusals(), s.turnedAway(f.Now), s.neverPassed(f), lostServices(f))
 }
 
 func notRenewed(subject string, held []Held, now time.Time) (p feature.Problem, found bool) {
@@ -155,7 +148,6 @@ func notRenewed(subject string, held []Held, now time.Time) (p feature.Problem, 
 		}
 	}
 	slices.Sort(endpoints)
-	p.Severity = feature.Warning
 	p.Code = codeLeaseNotRenewed
 	p.Subject = subject
 	p.Expected = "every machine renews the leases of its endpoints"
@@ -181,7 +173,6 @@ func (s Snapshot) refusals() (problems []feature.Problem) {
 			found += fmt.Sprintf(" (and %d more)", len(refused)-1)
 		}
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeRegistrationRefused,
 			Subject:  fmt.Sprintf("service %s in cluster %s", name, s.Cluster),
 			Affects:  feature.OfService(name),

@@ -13,13 +13,14 @@ import (
 )
 
 var (
-	codeServiceLost = problem.Declare("service-lost", problem.Error|problem.Warning|problem.Info, "Service has lost its last instance",
-		"The last program of a service in a cluster has [crashed, or its machine has stopped renewing its "+
-			"lease](machines.md#when-a-service-has-no-endpoint).",
-		problem.HurtsAsError, problem.ServerFault)
-	codeCheckNeverPassed = problem.Declare("check-never-passed", problem.Error|problem.Warning|problem.Info, "Health check has never passed",
-		"A machine [does not register a service](machines.md#when-a-service-has-no-endpoint), because its check has never passed.",
-		problem.HurtsAsError, problem.ServerFault)
+	codeServiceLost = problem.Services.Declare("service-lost", problem.Error|problem.Warning|problem.Info,
+		"Service has lost its last instance",
+		problem.See("machines.md#when-a-service-has-no-endpoint"), problem.Has(problem.HurtsAsError),
+		problem.Follows(problem.FlappingEndpoint), problem.InformsAfter(urgentFor), problem.EndsAfter(forgetLossAfter))
+	codeCheckNeverPassed = problem.Services.Declare("check-never-passed", problem.Error|problem.Warning|problem.Info,
+		"Health check has never passed",
+		problem.See("machines.md#when-a-service-has-no-endpoint"), problem.Has(problem.HurtsAsError),
+		problem.Follows(problem.FlappingEndpoint))
 )
 
 const (
@@ -59,8 +60,7 @@ func lostServices(f *feature.Facts) (problems []feature.Problem) {
 	serving := clustersWith(f, catalog.Health.Available)
 	for _, record := range records {
 		for _, l := range record.Entries {
-			age := f.Now.Sub(l.At)
-			if age >= forgetLossAfter || slices.Contains(serving[l.Service], record.Cluster) {
+			if slices.Contains(serving[l.Service], record.Cluster) {
 				continue
 			}
 			p := lostService(l, record.Cluster)
@@ -69,9 +69,6 @@ func lostServices(f *feature.Facts) (problems []feature.Problem) {
 				p.Found += "; other clusters serve its clients"
 			} else {
 				p.Found += "; calls to the service fail"
-			}
-			if age >= urgentFor {
-				p.Severity = feature.Info
 			}
 			problems = append(problems, p)
 		}
@@ -82,7 +79,6 @@ func lostServices(f *feature.Facts) (problems []feature.Problem) {
 func lostService(l Loss, cluster string) feature.Problem {
 	const ending = ". If the service is no longer needed, do nothing; this report becomes information after an hour, and ends after a day"
 	p := feature.Problem{
-		Severity: feature.Error,
 		Code:     codeServiceLost,
 		Subject:  fmt.Sprintf("service %s in cluster %s", l.Service, cluster),
 		Affects:  feature.OfService(l.Service),

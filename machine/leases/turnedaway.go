@@ -61,7 +61,6 @@ func (s Snapshot) turnedAway(now time.Time) (problems []feature.Problem) {
 	for _, name := range slices.SortedFunc(maps.Keys(byService), catalog.ServiceName.Compare) {
 		last := slices.MaxFunc(byService[name], func(a, b TurnedAway) int { return cmp.Or(a.At.Compare(b.At), a.Machine.Compare(b.Machine)) })
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeRegistrationRefused,
 			Subject:  fmt.Sprintf("service %s in cluster %s", name, s.Cluster),
 			Affects:  feature.OfService(name),

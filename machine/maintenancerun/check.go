@@ -10,32 +10,30 @@ import (
 )
 
 var (
-	codeAllInMaintenance = problem.Declare("all-in-maintenance", problem.Error, "All endpoints are in maintenance",
-		"Every endpoint of a service is in [maintenance](../failover/evacuate.md#take-a-server-out-for-maintenance).",
-		problem.HurtsAsError, problem.ServerFault)
-	codeMaintenanceUnused = problem.Declare("maintenance-unused", problem.Warning, "Maintenance selects no endpoint",
-		"A maintenance selects no endpoint.")
+	codeAllInMaintenance = problem.Services.Declare("all-in-maintenance", problem.Error, "All endpoints are in maintenance",
+		problem.See("../failover/evacuate.md#take-a-server-out-for-maintenance"), problem.Has(problem.HurtsAsError),
+		problem.Follows(problem.FlappingEndpoint))
+	codeMaintenanceUnused = problem.Services.Declare("maintenance-unused", problem.Warning, "Maintenance selects no endpoint")
 )
 
 // Snapshot has the entries of one moment.
 type Snapshot struct{ Entries []*maintenance.Entry }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "maintenance", Area: feature.Services, Skipped: len(s.Entries) == 0}
-	if e.Skipped {
-		return []feature.Examination{e}
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
+	if len(s.Entries) == 0 {
+		return out
 	}
 	used := map[string]bool{}
 	for _, service := range WithVersions(facts.Services) {
-		e.Problems = append(e.Problems, examineService(service, used)...)
+		out = append(out, examineService(service, used)...)
 	}
 	for _, entry := range s.Entries {
 		if !used[entry.Name] && !entry.Expired(facts.Now) {
-			e.Problems = append(e.Problems, unused(entry))
+			out = append(out, unused(entry))
 		}
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 // WithVersions returns services, and once each those backends of their routes that are not exported themselves.
@@ -81,8 +79,7 @@ func examineService(s *catalog.Service, used map[string]bool) []feature.Problem 
 		return nil
 	}
 	return []feature.Problem{{
-		Severity: feature.Error, Code: codeAllInMaintenance, Subject: "service " + s.Name.String(), Since: last.Written,
-		Affects:  feature.OfService(s.Name),
+		Code: codeAllInMaintenance, Affects: feature.OfService(s.Name), Since: last.Written,
 		Expected: "an endpoint in service", Found: fmt.Sprintf("every endpoint is in maintenance, the last one %s", last),
 		Action: "see why with: federator get maintenance " + last.Name + "; when the work is done, run: federator delete maintenance " + last.Name,
 	}}
@@ -90,7 +87,7 @@ func examineService(s *catalog.Service, used map[string]bool) []feature.Problem 
 
 func unused(e *maintenance.Entry) feature.Problem {
 	return feature.Problem{
-		Severity: feature.Warning, Code: codeMaintenanceUnused, Subject: "maintenance/" + e.Name, Since: e.Written,
+		Code: codeMaintenanceUnused, Subject: "maintenance/" + e.Name, Since: e.Written,
 		Expected: "an endpoint that it takes out of service",
 		Found:    fmt.Sprintf("cluster %s has no endpoint %s now, and one that appears gets no traffic", e.Cluster, e.Endpoint),
 		Action: "see why with: federator get maintenance " + e.Name +

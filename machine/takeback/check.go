@@ -8,16 +8,13 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeNotTakenBack = problem.Declare("services-not-taken-back", problem.Warning|problem.Info, "Restored region may lack applied services",
-	"A region went back to older data, and has not [taken back](../operate/recover.md#applied-services-after-a-restore) what another region "+
-		"knows of its applied services.")
+var codeNotTakenBack = problem.Services.Declare("services-not-taken-back", problem.Warning|problem.Info,
+	"Restored region may lack applied services",
+	problem.See("../operate/recover.md#applied-services-after-a-restore"), problem.ShowsAfter(30*time.Second),
+	problem.InformsAfter(brief.Day), problem.EndsAfter(askFor))
 
-const (
-	// maxNamed is how many services a message names.
-	maxNamed = 20
-	// reportAfter leaves a restored region the time to ask.
-	reportAfter = 30 * time.Second
-)
+// maxNamed is how many services a message names.
+const maxNamed = 20
 
 // Snapshot has what is left of a restore, of this region or of another.
 type Snapshot struct {
@@ -38,27 +35,19 @@ func snapshot(a *Applied, s *Superseded) Snapshot {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	// Skipped hides the examination's name unless it finds a problem.
-	e := feature.Examination{Name: "restored services", Area: feature.Services, Skipped: true}
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	report := func(subject string, since time.Time, names []string, found, action string) {
-		age := facts.Now.Sub(since)
-		if len(names) == 0 || age < reportAfter || age > askFor {
+		if len(names) == 0 {
 			return
 		}
-		p := feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeNotTakenBack,
 			Subject:  subject,
 			Expected: "a restored region has its newest applied services",
 			Found:    found + ": " + brief.List(names, maxNamed),
 			Action:   action + "compare federator get staticservices in that region with your files, and apply what is missing",
 			Since:    since,
-		}
-		if age > brief.Day {
-			p.Severity = feature.Info
-		}
-		e.Problems = append(e.Problems, p)
+		})
 	}
 	report("region "+facts.Region, s.Since, s.Awaited,
 		"these regions may know of later changes, and are unreachable or run release 0.8", "make them reachable, or ")
@@ -68,5 +57,5 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		report("copy of region "+k.Region, k.Since, k.Differ, "this replica had other versions of these services before that region's new epoch",
 			"check that "+k.Region+" reaches and trusts this region, or ")
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -15,23 +15,18 @@ import (
 )
 
 var (
-	codeNetworkWithoutGateway = problem.Declare("network-without-gateway", problem.Error, "Network has no gateway",
-		"There are several [networks](../install/networks.md), and one has no gateway.",
-		problem.HurtsAsError)
-	codeGatewayUnadvertised = problem.Declare("gateway-unadvertised", problem.Error|problem.Warning, "Gateway has no address",
-		"A gateway has no address for other networks, usually because its load balancer is pending.",
-		problem.HurtsAsError)
-	codeGatewayUnreachable = problem.Declare("gateway-unreachable", problem.Warning|problem.Info, "Gateway is unreachable",
-		"A gateway that this region uses does not answer probes.",
-		problem.Timeout, problem.OfPlace)
-	codeNoReadyGateway = problem.Declare("no-ready-gateway", problem.Error, "No gateway is ready",
-		"All gateways that this region uses are unreachable or draining.",
-		problem.HurtsAsError, problem.Timeout)
-	codeSingleGateway = problem.Declare("single-gateway", problem.Info, "Region has only one gateway",
-		"This region has one gateway, so calls between networks fail whenever it stops.")
-	codePathDown = problem.Declare("path-down", problem.Error, "Path to a region is down",
-		"No local gateway [reaches the gateways of a region](networks.md#failures).",
-		problem.HurtsAsError, problem.Timeout, problem.OfPlace)
+	codeNetworkWithoutGateway = problem.Networks.Declare("network-without-gateway", problem.Error, "Network has no gateway",
+		problem.See("../install/networks.md"), problem.Has(problem.HurtsAsError))
+	codeGatewayUnadvertised = problem.Networks.Declare("gateway-unadvertised", problem.Error|problem.Warning, "Gateway has no address",
+		problem.Has(problem.HurtsAsError))
+	codeGatewayUnreachable = problem.Networks.Declare("gateway-unreachable", problem.Warning|problem.Info, "Gateway is unreachable",
+		problem.Follows(problem.PausedReplica, problem.LostRegion))
+	codeNoReadyGateway = problem.Networks.Declare("no-ready-gateway", problem.Error, "No gateway is ready",
+		problem.Has(problem.HurtsAsError), problem.Follows(problem.PausedReplica))
+	codeSingleGateway = problem.Networks.Declare("single-gateway", problem.Info, "Region has only one gateway")
+	codePathDown      = problem.Networks.Declare("path-down", problem.Error, "Path to a region is down",
+		problem.See("networks.md#failures"), problem.Has(problem.HurtsAsError),
+		problem.Follows(problem.PausedReplica, problem.LostRegion))
 )
 
 const (
@@ -43,12 +38,8 @@ const (
 )
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(f *feature.Facts) []feature.Examination {
-	t := f.Conditions.Topology
-	return []feature.Examination{
-		{Name: "gateways", Area: feature.Networks, Skipped: t == nil, Problems: s.checkGateways(f)},
-		{Name: "paths to other networks", Area: feature.Networks, Skipped: !t.Separate(), Problems: s.checkPaths(f)},
-	}
+func (s *Snapshot) Examine(f *feature.Facts) []feature.Problem {
+	return slices.Concat(s.checkGateways(f), s.checkPaths(f))
 }
 
 // checkGateways reports networks and regions whose gateways are missing or do not work.
@@ -59,7 +50,7 @@ func (s *Snapshot) checkGateways(f *feature.Facts) (out []feature.Problem) {
 	}
 	for network, regions := range regionsByNetwork(t) {
 		if t.Separate() && t.PoolOf(regions[0]) == nil {
-			p := feature.Problem{Severity: feature.Error, Code: codeNetworkWithoutGateway, Subject: "network " + network,
+			p := feature.Problem{Code: codeNetworkWithoutGateway, Subject: "network " + network,
 				Affects:  feature.OfRegion(regions...),
 				Expected: "a gateway in every network",
 				Found:    "no gateway is registered in " + brief.List(regions, feature.MaxListed) + ", so no call enters or leaves this network",
@@ -120,7 +111,7 @@ func (s *Snapshot) checkOwnGateways(f *feature.Facts, pool *catalog.GatewayPool)
 	switch {
 	case !t.Separate():
 	case states[catalog.GatewayReady] == 0 && states[""] == 0:
-		p := feature.Problem{Severity: feature.Error, Code: codeNoReadyGateway, Subject: subject,
+		p := feature.Problem{Code: codeNoReadyGateway, Subject: subject,
 			Affects:  feature.OfRegion(t.Region),
 			Expected: "at least one ready gateway",
 			Found: fmt.Sprintf("%d unreachable and %d draining, so the clients of region %s cannot call other networks",
@@ -128,7 +119,7 @@ func (s *Snapshot) checkOwnGateways(f *feature.Facts, pool *catalog.GatewayPool)
 			Action: "if they are restarting, wait. Otherwise start them, or add one. " + howToAddGateway(t.Network())}
 		out = append(out, withStranded(p, f, cutOffBy(t, t.Network())))
 	case len(pool.Gateways) == 1:
-		out = append(out, feature.Problem{Severity: feature.Info, Code: codeSingleGateway, Subject: subject, Expected: "at least two gateways",
+		out = append(out, feature.Problem{Code: codeSingleGateway, Subject: subject, Expected: "at least two gateways",
 			Found:  "only " + pool.Gateways[0].Name + ", so calls between networks fail whenever it stops",
 			Action: "run a second gateway, on another node or machine"})
 	}
@@ -137,7 +128,7 @@ func (s *Snapshot) checkOwnGateways(f *feature.Facts, pool *catalog.GatewayPool)
 
 func (s *Snapshot) unreachableGateway(f *feature.Facts, region string, g catalog.Gateway) feature.Problem {
 	probe := s.Gateways[g.Name]
-	p := feature.Problem{Severity: feature.Warning, Code: codeGatewayUnreachable, Subject: "gateway " + region + "/" + g.Name, Since: probe.Since,
+	p := feature.Problem{Code: codeGatewayUnreachable, Subject: "gateway " + region + "/" + g.Name, Since: probe.Since,
 		Affects:  feature.OfRegion(region),
 		Expected: fmt.Sprintf("it answers probes at %s, TCP port %d", g.Address, catalog.GatewayProbePort),
 		Found:    cmp.Or(probe.Error, "no answer"),
@@ -165,7 +156,7 @@ func (s *Snapshot) checkPaths(f *feature.Facts) (out []feature.Problem) {
 		if remote != nil && !slices.ContainsFunc(remote.Gateways, func(g catalog.Gateway) bool { return !g.Withdrawn }) {
 			found = "network " + t.NetworkOf(region) + " has no ready gateway, as region " + remote.Region + " reports"
 		}
-		p := feature.Problem{Severity: feature.Error, Code: codePathDown, Subject: "path to region " + region, Since: probe.Since,
+		p := feature.Problem{Code: codePathDown, Subject: "path to region " + region, Since: probe.Since,
 			Affects:  feature.OfRegion(region),
 			Expected: "a tunnel to the gateways of network " + t.NetworkOf(region) + " at " + brief.List(remote.Advertised(), feature.MaxListed),
 			Found:    strings.TrimSuffix(found+", so clients here use other regions where they can: "+probe.Error, ": "),

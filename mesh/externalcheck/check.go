@@ -12,11 +12,10 @@ import (
 )
 
 var (
-	codeExternalServiceRejected = problem.Declare("external-service-rejected", problem.Warning, "ExternalService is rejected",
-		"An ExternalService is [invalid, or conflicts with another](access.md#scope-and-conflicts).")
-	codeExternalHostUnresolved = problem.Declare("external-host-unresolved", problem.Warning, "External host does not resolve",
-		"The replica cannot resolve a host of an [ExternalService](access.md#protocols-of-external-services) whose addresses the sidecars need.",
-		problem.HurtsAsWarning)
+	codeExternalServiceRejected = problem.Policies.Declare("external-service-rejected", problem.Warning, "ExternalService is rejected",
+		problem.See("access.md#scope-and-conflicts"))
+	codeExternalHostUnresolved = problem.Policies.Declare("external-host-unresolved", problem.Warning, "External host does not resolve",
+		problem.See("access.md#protocols-of-external-services"), problem.Has(problem.HurtsAsWarning))
 )
 
 // Feature returns the feature of a directory.
@@ -34,9 +33,8 @@ type Source interface {
 type Snapshot struct{ Source Source }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(*feature.Facts) []feature.Examination {
+func (s Snapshot) Examine(*feature.Facts) (out []feature.Problem) {
 	statuses := s.Source.Statuses()
-	e := feature.Examination{Name: "external services", Area: feature.Services, Skipped: len(statuses) == 0}
 	for _, status := range statuses {
 		if status.Acceptance.Reason == traffic.Accepted {
 			continue
@@ -45,8 +43,7 @@ func (s Snapshot) Examine(*feature.Facts) []feature.Examination {
 		if o := status.Origin; o.Cluster != "" {
 			action = fmt.Sprintf("correct it in its cluster with: kubectl -n %s edit externalservice %s", o.Namespace, o.Name)
 		}
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeExternalServiceRejected,
 			Subject:  status.Origin.String(),
 			Affects:  feature.OfObject(status.Origin),
@@ -56,8 +53,7 @@ func (s Snapshot) Examine(*feature.Facts) []feature.Examination {
 		})
 	}
 	for _, u := range s.Source.Unresolved() {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeExternalHostUnresolved,
 			Subject:  fmt.Sprintf("host name %s of %s", u.Host, u.Service),
 			Affects:  feature.OfObject(u.Service),
@@ -67,5 +63,5 @@ func (s Snapshot) Examine(*feature.Facts) []feature.Examination {
 			Since:    u.FailingSince,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -17,17 +17,15 @@ import (
 )
 
 var (
-	codeEgressGatewayDown = problem.Declare("egress-gateway-down", problem.Error|problem.Warning, "Egress gateway is down",
-		"A region of an [EgressGateway](../mesh/egress-gateways.md) has no working Envoy.")
-	codeEgressGatewayAbsent = problem.Declare("egress-gateway-absent", problem.Error, "Region has no egress gateway",
-		"A region has sidecars that need an [EgressGateway](../mesh/egress-gateways.md), but the gateway does not list the region "+
-			"and has no `failover`.")
-	codeEgressGrantsUnpublished = problem.Declare("egress-grants-unpublished", problem.Error, "Egress permissions are not published",
-		"A cluster cannot tell the [egress gateways](../mesh/egress-gateways.md#what-a-gateway-checks) of other clusters what its pods may call.")
+	codeEgressGatewayDown = problem.Networks.Declare("egress-gateway-down", problem.Error|problem.Warning, "Egress gateway is down",
+		problem.See("../mesh/egress-gateways.md"))
+	codeEgressGatewayAbsent = problem.Networks.Declare("egress-gateway-absent", problem.Error, "Region has no egress gateway",
+		problem.See("../mesh/egress-gateways.md"))
+	codeEgressGrantsUnpublished = problem.Policies.Declare("egress-grants-unpublished", problem.Error,
+		"Egress permissions are not published",
+		problem.See("../mesh/egress-gateways.md#what-a-gateway-checks"), problem.Follows(problem.NoLeader),
+		problem.ShowsAfter(15*time.Second))
 )
-
-// unpublishedFor outlasts the election of a leader.
-const unpublishedFor = 15 * time.Second
 
 // Source has the gateways and their services; see [external.Directory].
 type Source interface {
@@ -43,11 +41,10 @@ type Snapshot struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
+func (s Snapshot) Examine(f *feature.Facts) (out []feature.Problem) {
 	gateways := s.Source.Gateways()
-	e := feature.Examination{Name: "egress gateways", Area: feature.Services, Skipped: len(gateways) == 0}
 	if len(gateways) == 0 {
-		return []feature.Examination{e}
+		return out
 	}
 	all := Published(f.Objects, f.Conditions)
 	own := s.Source.ThroughGateways()
@@ -57,14 +54,12 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 	for _, name := range slices.Sorted(maps.Keys(gateways)) {
 		users := slices.DeleteFunc(slices.Clone(all), func(g Grant) bool { return g.Gateway != name })
 		if g := gateways[name]; g.Invalid == "" { // otherwise its services are rejected
-			e.Problems = append(e.Problems, examine(f, g, users, own)...)
+			out = append(out, examine(f, g, users, own)...)
 		}
 	}
-	if s.Failure != nil && f.Now.Sub(s.Failure.Since) > unpublishedFor {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Error,
+	if s.Failure != nil {
+		out = append(out, feature.Problem{
 			Code:     codeEgressGrantsUnpublished,
-			Subject:  "cluster " + f.Cluster,
 			Affects:  feature.OfCluster(f.Cluster),
 			Expected: "the gateways of other clusters know what its pods may call",
 			Found:    "they keep their last rules: " + s.Failure.Reason,
@@ -72,7 +67,7 @@ func (s Snapshot) Examine(f *feature.Facts) []feature.Examination {
 			Since:    s.Failure.Since,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 // examine checks one gateway. own are the services that the sidecars of this replica get.
@@ -115,7 +110,6 @@ func examine(f *feature.Facts, g *gateway.Gateway, users []Grant, own []*externa
 	}
 	if namespace := namespaceWithSidecars(f, g, own); namespace != "" && !g.Failover && g.Exits[f.Region] == nil {
 		problems = append(problems, feature.Problem{
-			Severity: feature.Error,
 			Code:     codeEgressGatewayAbsent,
 			Subject:  fmt.Sprintf("egressgateway/%s in region %s", g.Name, f.Region),
 			Affects:  affected,

@@ -2,7 +2,6 @@ package localsource
 
 import (
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -42,17 +41,13 @@ func (s *Source) Kills() feature.Snapshot { return kills{s.pods} }
 
 type kills struct{ pods cache.Indexer }
 
-func (k kills) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "memory of the sidecars of pods", Area: feature.Clients}
+func (k kills) Examine(facts *feature.Facts) (out []feature.Problem) {
 	workloads := feature.Workloads{Facts: facts}
 	found, _ := k.pods.ByIndex(withKill, "") // the index is there
 	for _, object := range found {
 		pod := object.(*corev1.Pod)
 		container, at := lastKill(pod)
-		p, isRecent := feature.OutOfMemory(at, facts.Now)
-		if !isRecent {
-			continue
-		}
+		p := feature.OutOfMemory(at)
 		var address netip.Addr
 		if len(pod.Status.PodIPs) > 0 {
 			address, _ = netip.ParseAddr(pod.Status.PodIPs[0].IP) // without one, no service is affected
@@ -61,8 +56,7 @@ func (k kills) Examine(facts *feature.Facts) []feature.Examination {
 		p.Action = "raise the annotation federator.dev/" + strings.TrimPrefix(container, "federator-") + "-memory in its template; " +
 			"see the limit with: kubectl -n " + pod.Namespace + " describe pod " + pod.Name
 		p.Affects = workloads.Scope(identity.WorkloadID(facts.TrustDomain, pod.Namespace, pod.Spec.ServiceAccountName).String(), address)
-		e.Problems = append(e.Problems, p)
+		out = append(out, p)
 	}
-	slices.SortFunc(e.Problems, func(a, b feature.Problem) int { return strings.Compare(a.Subject, b.Subject) })
-	return []feature.Examination{e}
+	return out
 }

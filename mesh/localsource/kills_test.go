@@ -33,9 +33,9 @@ func TestOnlyARecentKillOfASidecarForMemoryIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	found := kills{pods}.Examine(&feature.Facts{Now: now, TrustDomain: "acme.example"})[0].Problems
+	found := feature.Visible(kills{pods}.Examine(&feature.Facts{TrustDomain: "acme.example"}), now)
 	if len(found) != 1 || found[0].Subject != "container federator-proxy of pod shop/killed" ||
-		found[0].Affects.Objects[0] != "workload/shop/web" {
+		found[0].Objects[0] != "workload/shop/web" {
 		t.Errorf("found %+v", found)
 	}
 }

@@ -21,8 +21,7 @@ import (
 	"github.com/federator/federator/kube/podsigner"
 )
 
-var codeMeshed = problem.DeclareForCluster("meshed", problem.Warning, "Workloads depend on the replicas",
-	"Workloads depend on the replicas that `uninstall` or `unlink` is about to stop.")
+var codeMeshed = problem.Installation.Declare("meshed", problem.Warning, "Workloads depend on the replicas")
 
 // dependent is a workload whose pods cannot start without federator.
 type dependent struct {
@@ -102,8 +101,8 @@ func hasPodCertificate(v corev1.Volume) bool {
 }
 
 // Examine names the workloads that stop working without the cluster's replicas.
-func (s *dependentFacts) Examine(facts *installed.Facts) []feature.Examination {
-	e := feature.Examination{Name: installed.Check}
+func (s *dependentFacts) Examine(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	const expected = "no workloads that depend on federator"
 	var names, steps []string
 	for _, d := range s.all {
@@ -123,5 +122,5 @@ func (s *dependentFacts) Examine(facts *installed.Facts) []feature.Examination {
 		e.Note(feature.Warning, codeMeshed, expected, "they cannot all be listed: "+s.unseen,
 			"detach each meshed workload first, or its pods will not start again: "+facts.Federator("mesh NAME -n NAMESPACE", "--delete"))
 	}
-	return []feature.Examination{e}
+	return e
 }

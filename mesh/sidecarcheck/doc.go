@@ -5,6 +5,3 @@
 // [installed.Snapshot]. Package link collects the snapshots, whose Examine methods word the problems without I/O.
 // A new problem needs a field that the LookAt function fills, and its finding.
 package sidecarcheck
-
-// Check names the examination of sidecars.
-const Check = "sidecars of workloads"

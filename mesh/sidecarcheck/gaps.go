@@ -20,8 +20,8 @@ import (
 	"github.com/federator/federator/mesh/inject"
 )
 
-var codeCaptureIncomplete = problem.DeclareForCluster("capture-incomplete", problem.Warning|problem.Info, "Capture rules are incomplete",
-	"The kernel of some nodes [lacks a part of nftables](../install/providers.md#kernels).")
+var codeCaptureIncomplete = problem.Sidecars.Declare("capture-incomplete", problem.Warning|problem.Info, "Capture rules are incomplete",
+	problem.See("../install/providers.md#kernels"))
 
 // maxKernels limits the logs that are read.
 const maxKernels = 10
@@ -74,7 +74,7 @@ func gapsIn(log []byte) []capture.Gap {
 	return slices.DeleteFunc(capture.AllGaps(), func(gap capture.Gap) bool { return !lacks[gap.Lacks] })
 }
 
-func (in *injectionFacts) examineGaps(e *feature.Examination) {
+func (in *injectionFacts) examineGaps(e *feature.Problems) {
 	for _, kernel := range in.gaps {
 		for _, gap := range kernel.gaps {
 			severity, action := feature.Warning, "use a kernel that has it, and then replace the pods; mTLS and access policies work without it"

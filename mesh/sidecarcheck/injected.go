@@ -18,8 +18,7 @@ import (
 	"github.com/federator/federator/mesh/inject"
 )
 
-var codeInjected = problem.DeclareForCluster("injected", problem.Warning, "Sidecars are still in use",
-	"Pods have sidecars, or namespaces ask for them, and the command is about to stop serving them.")
+var codeInjected = problem.Installation.Declare("injected", problem.Warning, "Sidecars are still in use")
 
 // injectedFacts say what would be affected if the replicas no longer served sidecars.
 type injectedFacts struct {
@@ -61,8 +60,8 @@ func labelledNamespaces(ctx context.Context, c *laptop.Cluster) ([]corev1.Namesp
 }
 
 // Examine names the pods and namespaces that depend on the replicas for their sidecars.
-func (s *injectedFacts) Examine(facts *installed.Facts) []feature.Examination {
-	e := feature.Examination{Name: installed.Check}
+func (s *injectedFacts) Examine(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	if namespaces := s.labelled; len(namespaces) > 0 {
 		e.Note(feature.Warning, codeInjected, "no namespaces that ask for sidecars",
 			"the label "+inject.InjectLabel+" on "+brief.List(namespaces, installed.MaxNamed)+
@@ -85,5 +84,5 @@ func (s *injectedFacts) Examine(facts *installed.Facts) []feature.Examination {
 		e.Note(feature.Warning, codeInjected, "no pods with a sidecar", "they cannot all be listed: "+s.unseen,
 			"replace the pods of "+facts.Kubectl("get pods --all-namespaces -l "+inject.InjectedLabel))
 	}
-	return []feature.Examination{e}
+	return e
 }

@@ -23,38 +23,26 @@ import (
 )
 
 var (
-	codeSidecar = problem.DeclareForCluster("sidecar", problem.Error|problem.Warning, "Sidecar is not running",
-		"A sidecar cannot pull its image, crashes, or is not ready.")
-	codeSidecarMissing = problem.DeclareForCluster("sidecar-missing", problem.Warning, "Pod has no sidecar",
-		"A pod should have a [sidecar](../mesh/injection.md#which-pods-get-a-sidecar), but was created without one.")
-	codeSidecarLabel = problem.DeclareForCluster("sidecar-label", problem.Warning, "Injection label is invalid",
-		"The label `federator.dev/inject` of a namespace or a pod is neither `enabled` nor `disabled`.")
-	codeSidecarRefused = problem.DeclareForCluster("sidecar-refused", problem.Error, "Pods cannot be created",
-		"A Deployment cannot create pods, because the webhook refuses them or cannot be reached, or a policy refuses their sidecar.")
-	codeSidecarOld = problem.DeclareForCluster("sidecar-old", problem.Info, "Sidecar is from another release",
-		"Another release injected a pod.")
-	codeSidecarsDisabled = problem.DeclareForCluster("sidecars-disabled", problem.Warning, "Sidecars are disabled",
-		"A namespace has the label `federator.dev/inject=enabled`, but the installation injects no sidecars.")
-	codeSidecarsUnknown = problem.DeclareForCluster("sidecars-unknown", problem.Info, "Sidecars were not fully checked",
-		"Sidecars were not fully checked, because a permission is missing, or there are over 5,000 pods.")
-	codeWebhook = problem.DeclareForCluster("webhook", problem.Error|problem.Warning, "Injection webhook does not work",
-		"The webhook that injects sidecars is missing, [cannot be reached](../install/providers.md#the-webhook), has no valid `caBundle`, or "+
-			"has another `failurePolicy` than `Fail`.")
-	codePodSecurity = problem.DeclareForCluster("pod-security", problem.Error|problem.Warning, "Pod security requires the CNI DaemonSet",
-		"A labelled namespace enforces the baseline or restricted Pod Security Standard, or is on OpenShift. That requires [the "+
-			"CNI DaemonSet](../mesh/injection.md#restricted-namespaces).")
-	codeCNI = problem.DeclareForCluster("cni", problem.Error|problem.Warning, "CNI DaemonSet is not ready",
-		"The CNI DaemonSet is missing, or is not ready on some nodes.")
-	codeNetworkPlugin = problem.DeclareForCluster("network-plugin", problem.Error, "Network plugin bypasses sidecars",
-		"Cilium's socket load balancer, or Calico's connect-time load balancer, replaces a Service's address before the sidecar "+
-			"sees it.")
-	codePortProtocol = problem.DeclareForCluster("port-protocol", problem.Info, "Port has no declared protocol",
-		"A Service whose pods have sidecars has a port without a declared protocol, which is forwarded as TCP.")
+	codeSidecar        = problem.Sidecars.Declare("sidecar", problem.Error|problem.Warning, "Sidecar is not running")
+	codeSidecarMissing = problem.Sidecars.Declare("sidecar-missing", problem.Warning, "Pod has no sidecar",
+		problem.See("../mesh/injection.md#which-pods-get-a-sidecar"))
+	codeSidecarLabel     = problem.Sidecars.Declare("sidecar-label", problem.Warning, "Injection label is invalid")
+	codeSidecarRefused   = problem.Sidecars.Declare("sidecar-refused", problem.Error, "Pods with a sidecar cannot be created")
+	codeSidecarOld       = problem.Sidecars.Declare("sidecar-old", problem.Info, "Sidecar is from another release")
+	codeSidecarsDisabled = problem.Sidecars.Declare("sidecars-disabled", problem.Warning, "Sidecars are disabled")
+	codeSidecarsUnknown  = problem.Sidecars.Declare("sidecars-unknown", problem.Info, "Sidecars were not fully checked")
+	codeWebhook          = problem.Sidecars.Declare("webhook", problem.Error|problem.Warning, "Injection webhook does not work",
+		problem.See("../install/providers.md#the-webhook"))
+	codePodSecurity = problem.Sidecars.Declare("pod-security", problem.Error|problem.Warning, "Pod security requires the CNI DaemonSet",
+		problem.See("../mesh/injection.md#restricted-namespaces"))
+	codeCNI           = problem.Sidecars.Declare("cni", problem.Error|problem.Warning, "CNI DaemonSet is not ready")
+	codeNetworkPlugin = problem.Sidecars.Declare("network-plugin", problem.Error, "Network plugin bypasses sidecars")
+	codePortProtocol  = problem.Sidecars.Declare("port-protocol", problem.Info, "Port has no declared protocol")
 )
 
 // Examine reports what keeps transparent sidecars from being injected, or from seeing their pods' calls.
-func (in *injectionFacts) Examine(facts *installed.Facts) []feature.Examination {
-	e := feature.Examination{Name: Check}
+func (in *injectionFacts) Examine(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	if !in.settings.Enabled {
 		if len(in.namespaces) > 0 {
 			e.Note(feature.Warning, codeSidecarsDisabled,
@@ -62,29 +50,29 @@ func (in *injectionFacts) Examine(facts *installed.Facts) []feature.Examination 
 				"the label "+inject.InjectLabel+" has no effect, because this installation injects no sidecars",
 				facts.ViaChart("sidecars.enabled=true", "run "+facts.Federator("install", "--sidecars")))
 		}
-		return []feature.Examination{e, in.examineStranded(facts)}
+		return append(e, in.examineStranded(facts)...)
 	}
 	in.examineWebhook(&e, facts)
 	in.examineCapture(&e, facts)
 	in.examineRequests(&e, facts)
 	in.examineMissing(&e, facts)
 	in.examineOtherMeshes(&e, facts)
-	running := feature.Examination{Name: Check}
-	in.examineInjectedPods(&running, facts)
-	in.examineGaps(&running)
-	in.examinePortProtocols(&running)
+	e = append(e, in.examineStranded(facts)...)
+	in.examineInjectedPods(&e, facts)
+	in.examineGaps(&e)
+	in.examinePortProtocols(&e)
 	if in.unseen != nil {
-		running.Note(feature.Info, codeSidecarsUnknown, "to check the injection of sidecars", in.unseen.Error(),
+		e.Note(feature.Info, codeSidecarsUnknown, "to check the injection of sidecars", in.unseen.Error(),
 			"see "+facts.Kubectl("get pods --all-namespaces -L "+inject.InjectedLabel))
 	}
-	return []feature.Examination{e, in.examineStranded(facts), running}
+	return e
 }
 
 func namespaceNames(namespaces []corev1.Namespace) []string {
 	return lists.Map(namespaces, func(namespace corev1.Namespace) string { return namespace.Name })
 }
 
-func (in *injectionFacts) examineWebhook(e *feature.Examination, facts *installed.Facts) {
+func (in *injectionFacts) examineWebhook(e *feature.Problems, facts *installed.Facts) {
 	const name = "MutatingWebhookConfiguration " + inject.ConfigurationName
 	if in.noWebhook {
 		e.Note(feature.Error, codeWebhook, name, "none, so new pods get no sidecar", facts.Reinstall())
@@ -122,7 +110,7 @@ func hasValidRoot(bundle []byte, now time.Time) bool {
 	return false
 }
 
-func (in *injectionFacts) examineCapture(e *feature.Examination, facts *installed.Facts) {
+func (in *injectionFacts) examineCapture(e *feature.Problems, facts *installed.Facts) {
 	if in.socketBalancer != "" {
 		e.Note(feature.Error, codeNetworkPlugin, "connections that reach the sidecar with the address of their Service",
 			in.socketBalancer+" replaces that address first, so routes and traffic policies do not apply", in.socketBalancerFix)
@@ -160,7 +148,7 @@ func (in *injectionFacts) examineCapture(e *feature.Examination, facts *installe
 }
 
 // examineRequests reports the requests for a sidecar that are ignored or refused.
-func (in *injectionFacts) examineRequests(e *feature.Examination, facts *installed.Facts) {
+func (in *injectionFacts) examineRequests(e *feature.Problems, facts *installed.Facts) {
 	if len(in.mislabelled) > 0 {
 		e.Note(feature.Warning, codeSidecarLabel, "the value "+inject.Enabled+" or "+inject.Disabled+" in the label "+inject.InjectLabel,
 			"another value, which injects no sidecar, on "+brief.List(in.mislabelled, installed.MaxNamed),
@@ -173,7 +161,7 @@ func (in *injectionFacts) examineRequests(e *feature.Examination, facts *install
 	}
 }
 
-func (in *injectionFacts) examineMissing(e *feature.Examination, facts *installed.Facts) {
+func (in *injectionFacts) examineMissing(e *feature.Problems, facts *installed.Facts) {
 	eachNamespace(in.missing, func(namespace string, pods []workloadPod) {
 		e.Note(feature.Warning, codeSidecarMissing, "a sidecar in "+describePods(pods),
 			"none, so mTLS and access policies do not protect it",
@@ -181,7 +169,7 @@ func (in *injectionFacts) examineMissing(e *feature.Examination, facts *installe
 	})
 }
 
-func (in *injectionFacts) examineInjectedPods(e *feature.Examination, facts *installed.Facts) {
+func (in *injectionFacts) examineInjectedPods(e *feature.Problems, facts *installed.Facts) {
 	stuck := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return !p.stuck || in.whyStranded(facts, p) != "" })
 	eachNamespace(stuck, func(namespace string, pods []workloadPod) {
 		at := facts.In(namespace)
@@ -237,7 +225,7 @@ func replacePods(at installed.Target, namespace string, pods []workloadPod) stri
 }
 
 // examinePortProtocols lists the ports that sidecars forward as TCP only because nothing says what they carry.
-func (in *injectionFacts) examinePortProtocols(e *feature.Examination) {
+func (in *injectionFacts) examinePortProtocols(e *feature.Problems) {
 	var ports []string
 	for _, s := range in.services {
 		for _, port := range s.Spec.Ports {

@@ -62,9 +62,9 @@ func (s *sidecarFacts) add(at installed.Target, p *corev1.Pod, now time.Time) {
 	severity := feature.Error
 	ended := p.Status.InitContainerStatuses[i].LastTerminationState.Terminated
 	if found == "" && ended != nil && ended.Reason == "OOMKilled" {
-		if kill, isRecent := feature.OutOfMemory(ended.FinishedAt.Time, now); isRecent {
-			severity = kill.Severity
-			found, action = kill.Found, howToRaiseMemory
+		for _, kill := range feature.Visible([]feature.Problem{feature.OutOfMemory(ended.FinishedAt.Time)}, now) {
+			severity = kill.GetSeverity()
+			found, action = kill.GetFound(), howToRaiseMemory
 		}
 	}
 	if found == "" {
@@ -114,8 +114,8 @@ func reasonOf(w *corev1.ContainerStateWaiting) string {
 }
 
 // Examine reports the workloads whose sidecar does not run.
-func (s *sidecarFacts) Examine(facts *installed.Facts) []feature.Examination {
-	e := feature.Examination{Name: Check}
+func (s *sidecarFacts) Examine(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	workloads := slices.Sorted(maps.Keys(s.broken))
 	for i, workload := range workloads[:min(len(workloads), installed.MaxProblems)] {
 		b := s.broken[workload]
@@ -129,5 +129,5 @@ func (s *sidecarFacts) Examine(facts *installed.Facts) []feature.Examination {
 		e.Note(feature.Info, codeSidecarsUnknown, "to check the sidecars in all namespaces", s.unseen,
 			"see "+facts.Kubectl("get pods --all-namespaces -l "+sidecarLabel))
 	}
-	return []feature.Examination{e}
+	return e
 }

@@ -13,12 +13,11 @@ import (
 	"github.com/federator/federator/mesh/inject"
 )
 
-var codeTwoMeshes = problem.DeclareForCluster("two-meshes", problem.Warning, "Two meshes inject into the same pods",
-	"A namespace or a pod gets [no federator sidecar](../mesh/injection.md#which-pods-get-a-sidecar), because it also belongs to Istio or "+
-		"Linkerd.")
+var codeTwoMeshes = problem.Sidecars.Declare("two-meshes", problem.Warning, "Two meshes inject into the same pods",
+	problem.See("../mesh/injection.md#which-pods-get-a-sidecar"))
 
 // examineOtherMeshes reports each namespace in which federator and another mesh both claim pods, even before it has any.
-func (in *injectionFacts) examineOtherMeshes(e *feature.Examination, facts *installed.Facts) {
+func (in *injectionFacts) examineOtherMeshes(e *feature.Problems, facts *installed.Facts) {
 	meshes := map[string]string{} // by namespace
 	for i, namespace := range in.namespaces {
 		if mesh := othermesh.Capturing(&in.namespaces[i], &corev1.Pod{}); mesh != "" {

@@ -14,11 +14,9 @@ import (
 )
 
 var (
-	codeSidecarStranded = problem.DeclareForCluster("sidecar-stranded", problem.Error, "Sidecar cannot reach the replicas",
-		"A sidecar [cannot reach the replicas](../mesh/injection.md#reinstalling), and keeps its last endpoints and policies until its pod is "+
-			"replaced.")
-	codeSidecarDisconnected = problem.DeclareForCluster("sidecar-disconnected", problem.Warning, "Sidecar is disconnected",
-		"A running sidecar is connected to no replica. That is normal for a minute after the replicas have restarted.")
+	codeSidecarStranded = problem.Installation.Declare("sidecar-stranded", problem.Error, "Sidecar cannot reach the replicas",
+		problem.See("../mesh/injection.md#reinstalling"))
+	codeSidecarDisconnected = problem.Installation.Declare("sidecar-disconnected", problem.Warning, "Sidecar is disconnected")
 )
 
 // lookAtConnections asks a replica which sidecars are connected in its region.
@@ -46,8 +44,8 @@ func (in *injectionFacts) lookAtConnections(ctx context.Context, c *laptop.Clust
 }
 
 // examineStranded reports the pods whose sidecar gets no changes of its endpoints and policies.
-func (in *injectionFacts) examineStranded(facts *installed.Facts) feature.Examination {
-	e := feature.Examination{Name: installed.Check}
+func (in *injectionFacts) examineStranded(facts *installed.Facts) []feature.Problem {
+	var e feature.Problems
 	var stranded, disconnected []workloadPod
 	for _, p := range in.injected {
 		switch {

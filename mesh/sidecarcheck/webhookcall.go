@@ -31,7 +31,7 @@ func (in *injectionFacts) callWebhook(ctx context.Context, c *laptop.Cluster) {
 	}
 }
 
-func (in *injectionFacts) examineWebhookCall(e *feature.Examination, facts *installed.Facts) {
+func (in *injectionFacts) examineWebhookCall(e *feature.Problems, facts *installed.Facts) {
 	if in.unreachable == "" {
 		return
 	}

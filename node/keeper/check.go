@@ -18,8 +18,8 @@ import (
 	"github.com/federator/federator/signals/health"
 )
 
-var codeUnwatched = problem.Declare("node-unwatched", problem.Warning, "Node daemon does not work",
-	"A [node's daemon](installation.md#the-node-daemon) does not report, or cannot see or reset connections.")
+var codeUnwatched = problem.Clients.Declare("node-unwatched", problem.Warning, "Node daemon does not work",
+	problem.See("installation.md#the-node-daemon"))
 
 // silentAfter is the age from which a report is not recent. A daemon at rest reports at least once a minute.
 const silentAfter = 3 * time.Minute
@@ -70,7 +70,7 @@ func (s *Snapshot) Investigate(ctx context.Context, _ map[health.Destination]hea
 }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(*feature.Facts) []feature.Examination {
+func (s *Snapshot) Examine(*feature.Facts) (out []feature.Problem) {
 	byCluster := map[string]map[string]*nodespb.Node{}
 	for _, n := range s.Nodes {
 		if byCluster[n.Cluster] == nil {
@@ -80,11 +80,9 @@ func (s *Snapshot) Examine(*feature.Facts) []feature.Examination {
 			byCluster[n.Cluster][n.Name] = n
 		}
 	}
-	e := feature.Examination{Name: "reports of node daemons", Area: feature.Clients, Skipped: len(s.Nodes) == 0}
 	for _, cluster := range slices.Sorted(maps.Keys(byCluster)) {
 		if found := faultsOf(byCluster[cluster]); found != "" {
-			e.Problems = append(e.Problems, feature.Problem{
-				Severity: feature.Warning,
+			out = append(out, feature.Problem{
 				Code:     codeUnwatched,
 				Subject:  "cluster " + cluster,
 				Expected: "a daemon on each node sees and rescues the connections of its pods",
@@ -95,7 +93,7 @@ func (s *Snapshot) Examine(*feature.Facts) []feature.Examination {
 			})
 		}
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 // faultsOf names each fault once, with its nodes. It returns "" if there is none.

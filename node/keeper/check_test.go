@@ -26,7 +26,7 @@ func TestCheckNamesTheNodesWithoutARecentGoodReport(t *testing.T) {
 		k.nodes[name] = &node{}
 		k.receive(name, k.nodes[name], &nodespb.Report{Flows: &nodespb.Flows{Problem: report.problem}}, time.Now().Add(-report.age))
 	}
-	problems := (&Snapshot{Nodes: k.ownNodes()}).Examine(nil)[0].Problems
+	problems := (&Snapshot{Nodes: k.ownNodes()}).Examine(nil)
 	const want = "on absent, hung, no daemon reports; on blind, the daemon cannot see all connections (no?conntrack)"
 	if len(problems) != 1 || problems[0].Found != want {
 		t.Errorf("got %+v, want %q", problems, want)

@@ -1,85 +1,94 @@
 package diagnose
 
 import (
-	"cmp"
+	"context"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/signals/health"
 )
 
 const (
-	severe     = feature.Error
-	warning    = feature.Warning
-	info       = feature.Info
-	maxListed  = feature.MaxListed // names or addresses that one message lists
-	maxPerCode = 20                // problems of one code that are listed one by one
-	// maxCombined limits how many of the omitted problems contribute to the scope of their summary line.
-	maxCombined = 200
+	severe    = feature.Error
+	warning   = feature.Warning
+	info      = feature.Info
+	maxListed = feature.MaxListed
 )
 
-// checkAll runs all examinations. It returns the abridged response and the full list of problems, both sorted by [health.Rank].
-func (v *View) checkAll() (*pb.CheckResponse, []feature.Problem) {
-	out := &pb.CheckResponse{}
-	var found []feature.Problem
-	examinationOf := map[string]string{} // the examination that found a problem, keyed by code and also by code and subject
-	for _, e := range v.examine() {
-		if len(e.Problems) > 0 || !e.Skipped {
-			out.Checked = append(out.Checked, e.Name)
-		}
-		for _, p := range e.Problems {
-			found = append(found, p)
-			examinationOf[p.Code.String()+" "+p.Subject] = e.Name
-			examinationOf[p.Code.String()] = e.Name // for the line that summarizes the omitted problems
-		}
-	}
-	v.downgradeStarting(found)
-	slices.SortStableFunc(found, func(a, b feature.Problem) int {
-		byRank := cmp.Compare(health.Rank(a.Severity, a.Code.String()), health.Rank(b.Severity, b.Code.String()))
-		return cmp.Or(byRank, strings.Compare(a.Code.String(), b.Code.String()), strings.Compare(a.Subject, b.Subject))
-	})
-	for _, p := range abridged(found) {
-		out.Problems = append(out.Problems, p.Proto(cmp.Or(examinationOf[p.Code.String()+" "+p.Subject], examinationOf[p.Code.String()])))
-	}
-	return out, found
+// examine finds the problems of what every replica has.
+func (v *View) examine() []feature.Problem {
+	ofRegion := slices.Concat(
+		v.checkReady(), v.checkRaft(), v.checkVoters(), v.checkReplicaAddresses(), v.checkUDP(), v.checkDisks(), v.checkEpoch(),
+		v.checkTrust(), v.checkRevokedReplicas(), v.checkSecrets(),
+	)
+	ofCluster := slices.Concat(v.checkProbes(), v.checkImports(), v.checkPermissions())
+	return slices.Concat(
+		feature.OfRegion(v.Self.Region).Cover(ofRegion),
+		feature.OfCluster(v.Self.Cluster).Cover(ofCluster),
+		v.checkUnregistered(), v.checkReach(), v.checkStreams(), v.checkRemoteReplicas(), v.checkClocks(), v.checkBuilds(),
+		v.checkRegionTrust(), v.checkSignatures(), v.checkWrites(), v.checkLimits(),
+		v.checkSources(), v.checkLocalSources(), v.checkServices(), v.checkPanics(), v.checkEndpointAddresses(),
+		health.CheckTraffic(v.Traffic),
+	)
 }
 
-// abridged keeps maxPerCode problems of each code and severity, and replaces the rest with one summary. found must be sorted.
-func abridged(found []feature.Problem) []feature.Problem {
-	var out []feature.Problem
-	for start := 0; start < len(found); {
-		end := start
-		for end < len(found) && found[end].Code == found[start].Code && found[end].Severity == found[start].Severity {
-			end++
-		}
-		alike := found[start:end]
-		out = append(out, alike[:min(len(alike), maxPerCode)]...)
-		if omitted := len(alike) - maxPerCode; omitted > 0 {
-			summary := alike[maxPerCode]
-			summary.Subject, summary.Found = health.SummaryTexts(omitted, summary.Subject)
-			summary.Since = time.Time{}
-			summary.Affects = combinedScope(alike[maxPerCode:])
-			out = append(out, summary)
-		}
-		start = end
-	}
-	return out
+// ownProblems returns all that this replica reports, in the order of [health.CompareProblems].
+func (v *View) ownProblems() []*pb.Problem {
+	facts := v.Facts()
+	found := lists.FlatMap(v.Features, func(s feature.Snapshot) []feature.Problem { return s.Examine(facts) })
+	problems := health.WithoutHidden(feature.Visible(append(found, v.examine()...), v.Now), v.circumstances())
+	v.downgradeStarting(problems)
+	slices.SortStableFunc(problems, health.CompareProblems)
+	return problems
 }
 
-// combinedScope returns everything that the first maxCombined problems affect.
-func combinedScope(problems []feature.Problem) (all feature.Scope) {
-	for _, p := range problems[:min(len(problems), maxCombined)] {
-		all.Add(p.Affects)
+func (v *View) circumstances() health.Circumstances {
+	c := health.Circumstances{
+		Replicas:   []string{v.Self.Name},
+		Conditions: v.Conditions,
+		Services:   v.Services,
+		Clusters:   map[string]string{},
+		Traffic:    v.Traffic,
 	}
-	slices.SortFunc(all.Services, catalog.ServiceName.Compare)
-	all.Services = slices.Compact(all.Services)
-	for _, names := range []*[]string{&all.Regions, &all.Clusters, &all.Objects} {
-		slices.Sort(*names)
-		*names = slices.Compact(*names)
+	for _, cluster := range v.Clusters {
+		if r := v.region(cluster.Region); r != nil && !r.removed() {
+			c.Clusters[cluster.Name] = cluster.Region
+		}
 	}
-	return all
+	return c
+}
+
+// Examine merges this replica's problems with the reports of the region's other replicas, finds their causes, and adds the other
+// inputs of health. First it lets the features ask other replicas for details.
+func (v *View) Examine(ctx context.Context, reports []Report) *health.Examination {
+	c := v.circumstances()
+	c.Calls = func() health.Calls { return health.Calls{} }
+	for i, snapshot := range v.Features {
+		if investigator, ok := snapshot.(health.Investigator); ok {
+			v.Features[i] = investigator.Investigate(ctx, v.Traffic)
+		}
+		if source, ok := snapshot.(health.CallSource); ok {
+			c.Calls = func() health.Calls { return source.Calls(ctx) }
+		}
+	}
+	for _, r := range reports {
+		if r.Err == nil {
+			c.Replicas = append(c.Replicas, r.Replica)
+		}
+	}
+	problems := health.FindCauses(merge(v.Self, v.ownProblems(), reports), c)
+	listed := limitSize(health.Abridge(problems), rpc.MaxMessage/2, v.regionSubject())
+	return &health.Examination{
+		Check:        &pb.CheckResponse{Problems: listed, Checked: problem.OfReplicas()},
+		Unabridged:   problems,
+		Regions:      namesOf(slices.DeleteFunc(slices.Clone(v.Regions), (*RegionView).removed)),
+		Clusters:     c.Clusters,
+		ReplicaCount: len(v.Members),
+		Traffic:      v.Traffic,
+		Starting:     v.startingServices(),
+	}
 }

@@ -9,7 +9,6 @@ import (
 // withACME returns a setup in which us-west-0 is configured to accept DNS updates for ACME challenges, and is in the state s.
 func withACME(s acme.Snapshot) func(*View) {
 	s.Replica = "us-west-0"
-	s.Listens = true
 	return func(v *View) { v.Features = append(v.Features, s) }
 }
 

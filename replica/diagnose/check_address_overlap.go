@@ -11,8 +11,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeAddressOverlap = problem.Declare("address-overlap", problem.Warning, "Clusters have overlapping addresses",
-	"Two Kubernetes clusters of one [network](../install/networks.md) have overlapping pod CIDRs or node addresses.")
+var codeAddressOverlap = problem.Networks.Declare("address-overlap", problem.Warning, "Clusters have overlapping addresses",
+	problem.See("../install/networks.md"))
 
 // clusterPrefix is an address range of a cluster, such as a pod CIDR. check compares the ranges of all clusters for overlaps.
 type clusterPrefix struct {
@@ -75,7 +75,7 @@ func addressOverlap(outer, inner clusterPrefix) feature.Problem {
 	if a.Name > b.Name {
 		a, b = b, a
 	}
-	return feature.Problem{Severity: warning, Code: codeAddressOverlap, Affects: feature.OfCluster(a.Name, b.Name),
+	return feature.Problem{Code: codeAddressOverlap, Affects: feature.OfCluster(a.Name, b.Name),
 		Subject:  fmt.Sprintf("clusters %s of %s and %s of %s", a.Name, a.Region, b.Name, b.Region),
 		Expected: "different pod and node addresses in the clusters of network " + inner.network,
 		Found:    inner.String() + " is used in both clusters, so a client may reach a pod of the wrong cluster",

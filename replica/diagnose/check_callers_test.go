@@ -17,7 +17,7 @@ func withCallerFault(service string, cause signals.Cause, asked string, count ui
 	return func(v *View) {
 		name := catalog.ServiceName{Namespace: "shop", Name: service}
 		faults := []loadreport.Fault{{Caller: "shop/web", Service: name, Cause: cause, Asked: asked, Count: count}}
-		v.Features = append(v.Features, loadreport.CallerSnapshot{Faults: func() []loadreport.Fault { return faults }})
+		v.Features = append(v.Features, loadreport.Faults(faults))
 	}
 }
 

@@ -159,10 +159,9 @@ func rotationCases() []problemCase {
 		want:     []finding{{Severity: "error", Code: "root-missing", Subject: "region us-west"}},
 		wantText: "newer backup",
 	}, {
-		name:     "rotations are paused",
-		setup:    func(v *View) { v.rotations().CA = &pb.CAStatusResponse{Paused: true} },
-		want:     []finding{{Severity: "info", Code: "rotation-paused", Subject: "rotations"}},
-		wantText: "federator ca resume",
+		name:       "rotations are paused",
+		setup:      func(v *View) { v.certificates().CA = &pb.CAStatusResponse{Paused: true} },
+		wantStatus: "federator ca resume",
 	}, {
 		name:     "a rotation waits for a region",
 		setup:    progress(&pb.RotationProgress{Waits: wait(rotation.Silent)}),
@@ -400,10 +399,9 @@ func drillCases() []problemCase {
 		Begun: noon,
 	}
 	return []problemCase{{
-		name:     "a drill runs",
-		setup:    func(v *View) { v.drills().Drills = []catalog.DrillView{{Drill: drill}} },
-		want:     []finding{{Severity: "info", Code: "drill-running", Subject: "drill d1"}},
-		wantText: "federator drill stop d1",
+		name:       "a drill runs",
+		setup:      func(v *View) { v.drills().Drills = []catalog.DrillView{{Drill: drill}} },
+		wantStatus: `id:"d1"`,
 	}, {
 		name: "a drill would leave a service without endpoints",
 		setup: func(v *View) {
@@ -412,7 +410,6 @@ func drillCases() []problemCase {
 		},
 		want: []finding{
 			{Severity: "warning", Code: "drill-set-aside", Subject: "drill d1"},
-			{Severity: "info", Code: "drill-running", Subject: "drill d1"},
 		},
 		wantText: "shop/checkout",
 	}, {

@@ -190,7 +190,7 @@ func TestStartingServiceLeavesTheFederationHealthy(t *testing.T) {
 	v := healthyView()
 	// shop/cart was created a minute ago, and has been unhealthy since.
 	withHistory(time.Minute, serviceWithAddresses("cart", catalog.Unhealthy))(v)
-	e := v.Examine(nil)
+	e := v.Examine(t.Context(), nil)
 	e.Began = noon
 	// shop/search was created after the examination began, so the examination does not list it as starting. Its creation time
 	// must suffice. The health of a starting service is unknown.

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
 )
 
 func evacuating(region string) catalog.Drill {
@@ -46,12 +47,11 @@ func TestCheckReportsDrills(t *testing.T) {
 		"none": {},
 		"a running drill": {
 			drills: drillOf(func(*catalog.DrillView) {}),
-			want:   []finding{{Severity: "info", Code: "drill-running"}},
 		},
 		"an ignored drill": {
 			drills: drillOf(func(*catalog.DrillView) {}),
 			change: onlyEndpointEvacuated,
-			want:   []finding{{Severity: "info", Code: "drill-running"}, {Severity: "warning", Code: "drill-set-aside"}},
+			want:   []finding{{Severity: "warning", Code: "drill-set-aside"}},
 		},
 		"a successful drill": {
 			drills: drillOf(func(d *catalog.DrillView) {
@@ -78,8 +78,8 @@ func TestCheckReportsDrills(t *testing.T) {
 			tt.change(v)
 		}
 		var got []finding
-		for _, p := range v.drills().Examine(v.Facts())[0].Problems {
-			got = append(got, finding{Severity: p.Severity, Code: p.Code.String()})
+		for _, p := range feature.Visible(v.drills().Examine(v.Facts()), noon) {
+			got = append(got, finding{Severity: p.Severity, Code: p.Code})
 			if p.Action == "" || p.Found == "" {
 				t.Errorf("%s: %s lacks a finding or advice", name, p.Code)
 			}

@@ -36,7 +36,7 @@ func (egressFixture) ThroughGateways() []*external.Service {
 }
 
 // Examine adds the gateway's service and a caller to a copy of the facts, so that no other examination sees them.
-func (s egressFixture) Examine(shared *feature.Facts) []feature.Examination {
+func (s egressFixture) Examine(shared *feature.Facts) []feature.Problem {
 	service := &catalog.Service{Name: s.Gateways()["exit"].Service, Ports: []catalog.Port{{Number: gateway.TunnelPort}}}
 	for _, region := range s.working {
 		service.Backends = append(service.Backends, catalog.Backend{Region: region, Health: []catalog.Health{catalog.Healthy}})

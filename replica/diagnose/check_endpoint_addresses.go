@@ -17,14 +17,12 @@ import (
 )
 
 var (
-	codeEndpointLocal = problem.Declare("endpoint-local", problem.Warning, "Endpoints have a local address",
-		"Endpoints have the address 127.0.0.1, ::1 or 169.254.x.x, which clients on other machines cannot use.")
-	codeEndpointClaimedTwice = problem.Declare("endpoint-claimed-twice", problem.Warning, "Two clusters export the same endpoint",
-		"Two clusters of one [network](../install/networks.md) export the same address and port for a service.")
-	codeClientNetworkClaimedTwice = problem.Declare("client-network-claimed-twice", problem.Warning, "Two clusters list the same client network",
-		"The services files of two clusters of one network list the same client network.")
-	codeSameServicesFile = problem.Declare("same-services-file", problem.Warning, "Two regions have the same endpoints",
-		"Clusters in two regions have the same endpoints, probably from the same services file.")
+	codeEndpointLocal        = problem.Networks.Declare("endpoint-local", problem.Warning, "Endpoints have a loopback or link-local address")
+	codeEndpointClaimedTwice = problem.Networks.Declare("endpoint-claimed-twice", problem.Warning,
+		"Two clusters export the same endpoint", problem.See("../install/networks.md"))
+	codeClientNetworkClaimedTwice = problem.Networks.Declare("client-network-claimed-twice", problem.Warning,
+		"Two clusters list the same client network")
+	codeSameServicesFile = problem.Networks.Declare("same-services-file", problem.Warning, "Two regions have the same endpoints")
 )
 
 // checkEndpointAddresses reports endpoints that other machines cannot reach, and endpoints or client
@@ -85,7 +83,7 @@ func (plan addressPlan) sharedClientPrefixes() []feature.Problem {
 				firstListedBy[key] = name
 				continue
 			}
-			out = append(out, feature.Problem{Severity: warning, Code: codeClientNetworkClaimedTwice, Subject: "clients in " + p.Prefix.String(),
+			out = append(out, feature.Problem{Code: codeClientNetworkClaimedTwice, Subject: "clients in " + p.Prefix.String(),
 				Affects:  feature.OfCluster(c.Name),
 				Expected: "each client network is in the services file of only one cluster",
 				Found:    "it is in the files of " + firstListedBy[key] + " and " + name + ", so the answers for these clients depend on which region they query",
@@ -96,8 +94,7 @@ func (plan addressPlan) sharedClientPrefixes() []feature.Problem {
 }
 
 // localEndpoints reports endpoints with loopback or link-local addresses.
-func (plan addressPlan) localEndpoints() []feature.Problem {
-	var out []feature.Problem
+func (plan addressPlan) localEndpoints() (out []feature.Problem) {
 	for _, s := range plan.services {
 		for _, b := range s.Backends {
 			var local []string
@@ -107,7 +104,7 @@ func (plan addressPlan) localEndpoints() []feature.Problem {
 				}
 			}
 			if len(local) > 0 {
-				out = append(out, feature.Problem{Severity: warning, Code: codeEndpointLocal, Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
+				out = append(out, feature.Problem{Code: codeEndpointLocal, Subject: "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
 					Affects:  feature.OfService(s.Name),
 					Expected: "addresses that clients on other machines can reach",
 					Found:    strings.Join(brief.Most(local, maxListed), ", ") + ", which other machines cannot reach (loopback or link-local)",
@@ -227,7 +224,7 @@ func (o *overlap) sameServicesFile() bool {
 func (o *overlap) problems() []feature.Problem {
 	clusters := fmt.Sprintf("clusters %s of %s and %s of %s", o.a.cluster, o.a.region, o.b.cluster, o.b.region)
 	if o.sameServicesFile() {
-		return []feature.Problem{{Severity: warning, Code: codeSameServicesFile, Subject: clusters,
+		return []feature.Problem{{Code: codeSameServicesFile, Subject: clusters,
 			Affects:  feature.OfCluster(o.a.cluster, o.b.cluster),
 			Expected: "a services file for each cluster, with its own endpoints",
 			Found:    fmt.Sprintf("the same %d endpoints in both clusters, which probably use the same file; a failover between these regions would reach the same machines", o.endpoints),
@@ -239,8 +236,7 @@ func (o *overlap) problems() []feature.Problem {
 	}
 	var out []feature.Problem
 	for _, s := range o.services {
-		out = append(out, feature.Problem{Severity: warning, Code: codeEndpointClaimedTwice, Subject: "service " + s.service.String(),
-			Affects:  feature.OfService(s.service),
+		out = append(out, feature.Problem{Code: codeEndpointClaimedTwice, Affects: feature.OfService(s.service),
 			Expected: "each endpoint is exported by only one cluster",
 			Found:    strings.Join(brief.Most(s.addresses, maxListed), ", ") + " in " + clusters + ": these endpoints are counted twice, and a failover between the clusters has no effect",
 			Action:   action})

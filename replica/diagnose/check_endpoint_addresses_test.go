@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/federation/feature"
 )
 
 // backendOf returns a cluster's part of a service, with one port and an endpoint for each address. source is "file" or "kube".
@@ -124,8 +125,8 @@ func TestCheckEndpointAddresses(t *testing.T) {
 			v.Services = append(v.Services, s)
 		}
 		var got []finding
-		for _, p := range v.checkEndpointAddresses() {
-			got = append(got, finding{Severity: p.Severity, Code: p.Code.String(), Subject: p.Subject})
+		for _, p := range feature.Visible(v.checkEndpointAddresses(), noon) {
+			got = append(got, finding{Severity: p.Severity, Code: p.Code, Subject: p.Subject})
 			if !strings.HasPrefix(p.Found, tt.foundPrefix) {
 				t.Errorf("%s: found %q, expected the prefix %q", name, p.Found, tt.foundPrefix)
 			}

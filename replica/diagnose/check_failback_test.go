@@ -26,16 +26,12 @@ var _ = registerCases(
 			snapshotOf[*evacuation.Snapshot](v).Scoped = []*catalog.ActiveEvacuation{{ScopedEvacuation: e, Object: o}}
 			v.KnownRegions = v.Conditions.Regions()
 		},
-		want: []finding{
-			{Severity: "info", Code: "evacuated", Subject: "region eu-central/a"},
-		},
-		wantText: "federator evacuate eu-central/a --stop",
+		wantStatus: `zone:"a"`,
 	},
 	problemCase{
-		name:     "a failback is delayed",
-		setup:    withFailbackHeld(noon.Add(time.Minute)),
-		want:     []finding{{Severity: "info", Code: "failback-delayed", Subject: "locality eu-central"}},
-		wantText: "shop/checkout",
+		name:       "a failback is delayed",
+		setup:      withFailbackHeld(noon.Add(time.Minute)),
+		wantStatus: "federator failback eu-central",
 	},
 	problemCase{
 		name:     "a failback waits for an operator",

@@ -235,8 +235,7 @@ func laneCases() []problemCase {
 // with the gateways a and b.
 func TestStatusShowsNetworksGatewaysPathsAndLanes(t *testing.T) {
 	v := healthyView()
-	if s := v.Status(); s.GetTopology() != nil || s.GetRegions()[0].GetNetwork() != "" ||
-		slices.Contains(v.check().GetChecked(), "gateways") {
+	if s := v.Status(); s.GetTopology() != nil || s.GetRegions()[0].GetNetwork() != "" {
 		t.Errorf("expected nothing about networks in a federation without them, found %v", s)
 	}
 

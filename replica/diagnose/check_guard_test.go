@@ -1,12 +1,14 @@
 package diagnose
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/internal/api/pb"
@@ -58,7 +60,7 @@ func checkOnEach(t *testing.T, region ...*View) (results []*pb.CheckResponse) {
 				reports = append(reports, reportOf(t, other))
 			}
 		}
-		results = append(results, asked.Examine(reports).Check)
+		results = append(results, asked.Examine(t.Context(), reports).Check)
 	}
 	return results
 }
@@ -70,15 +72,18 @@ func TestCheckReportsEveryProblemOnEveryReplica(t *testing.T) {
 			faulty := healthyView()
 			c.setup(faulty)
 			for i, result := range checkOnEach(t, faulty, healthyViewOn("us-west-1"), healthyViewOn("us-west-2")) {
-				if diff := cmp.Diff(c.want, findingsOf(result)); diff != "" {
+				// The order depends on the causes, which a replica finds in its own catalog. TestCheckReportsEveryProblem tests it.
+				anyOrder := cmpopts.SortSlices(func(a, b finding) bool { return fmt.Sprint(a) < fmt.Sprint(b) })
+				if diff := cmp.Diff(c.want, findingsOf(result), anyOrder); diff != "" {
 					t.Errorf("problems on us-west-%d (-want +got):\n%s", i, diff)
 				}
 				for _, p := range result.GetProblems() {
 					if !slices.Equal(p.GetReplicas(), []string{"us-west-0"}) {
 						t.Errorf("on us-west-%d: expected the problem to name only us-west-0, found %v", i, p)
 					}
-					if !slices.Contains(result.GetChecked(), p.GetCheck()) {
-						t.Errorf("on us-west-%d: expected the problem's examination to be listed as checked, found %v", i, p)
+					// The command line finds the problems of connections, and adds their topic.
+					if !slices.Contains(result.GetChecked(), p.GetCheck()) && p.GetCheck() != string(problem.Connections) {
+						t.Errorf("on us-west-%d: expected the problem's topic to be listed as checked, found %v", i, p)
 					}
 					text := p.GetExpected() + p.GetFound() + p.GetAction()
 					if i > 0 && strings.Contains(text, "this replica") {
@@ -96,7 +101,7 @@ func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 	recordCodes := func(r *pb.CheckResponse) {
 		for _, p := range r.GetProblems() {
 			reported[p.GetCode()] = true
-			if d, _ := problem.Lookup(p.GetCode()); !slices.Contains(d.Severities.Names(), p.GetSeverity()) {
+			if d := problem.Lookup(p.GetCode()); !slices.Contains(d.Severities.Names(), p.GetSeverity()) {
 				t.Errorf("%q is reported as %s, but declared as %q", p.GetCode(), p.GetSeverity(), d.Severities.Names())
 			}
 		}
@@ -106,7 +111,7 @@ func TestDocumentedProblemsHaveTestCases(t *testing.T) {
 		c.setup(v)
 		recordCodes(v.check())
 	}
-	recordCodes(healthyView().Examine(failedReports()).Check) // replica-unchecked arises only when reports are merged
+	recordCodes(healthyView().Examine(t.Context(), failedReports()).Check) // replica-unchecked arises only when reports are merged
 	for _, code := range documentedCodes(t) {
 		if !reported[code] {
 			t.Errorf("docs/reference/problems.md lists the problem %s, and no test causes it: add a case with registerCases (see check_guard_test.go)",

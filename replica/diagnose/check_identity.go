@@ -11,18 +11,15 @@ import (
 )
 
 var (
-	codeTrustList = problem.Declare("trust-list", problem.Error|problem.Warning, "Trust list is outdated or missing",
-		"The trust list is outdated or missing, or does not list this region.")
-	codeReplicaRevoked = problem.Declare("replica-revoked", problem.Error, "Revoked replica is still a member",
-		"The [response to a compromised machine](security.md#respond-to-a-compromised-machine) was interrupted after it had "+
-			"revoked the replica's key.")
-	codeSecretLocked = problem.Declare("secret-locked", problem.Error|problem.Warning, "Secret cannot be unsealed",
-		"A replica cannot unseal a secret.")
+	codeTrustList      = problem.Trust.Declare("trust-list", problem.Error|problem.Warning, "Trust list is outdated or missing")
+	codeReplicaRevoked = problem.Trust.Declare("replica-revoked", problem.Error, "Revoked replica is still a member",
+		problem.See("security.md#respond-to-a-compromised-machine"))
+	codeSecretLocked = problem.Trust.Declare("secret-locked", problem.Error|problem.Warning, "Secret cannot be unsealed")
 )
 
 // checkTrust compares this replica's trust list with the one that the authority region publishes.
 func (v *View) checkTrust() []feature.Problem {
-	p := feature.Problem{Severity: severe, Code: codeTrustList, Subject: "trust list of " + v.Self.Name}
+	p := feature.Problem{Code: codeTrustList, Subject: "trust list of " + v.Self.Name}
 	switch {
 	case v.Trust.Sequence == 0:
 		p.Expected, p.Found = "a signed trust list", "none, so this replica cannot verify any peer"
@@ -36,7 +33,7 @@ func (v *View) checkTrust() []feature.Problem {
 		p.Action = "wait a minute, because the authority region lists a CA when it registers the region. If this lasts, it was restored or has " +
 			"taken over without knowing this region, which then counts as removed; " + v.rejoinRemedy()
 		if v.isRevoked() {
-			p.Code, p.Subject = codeRegionRemoved, v.regionSubject()
+			p.Code, p.Subject = feature.CodeRegionRemoved, v.regionSubject()
 			p.Expected, p.Found = "a member of the federation", "the trust list revokes its CA, because the region was removed"
 			p.Action = v.rejoinRemedy() + ". Until then the region serves only its own clients"
 		}
@@ -66,8 +63,7 @@ func (v *View) isRevoked() bool {
 
 // checkRevokedReplicas reports the region's members whose key is revoked. They cannot take part in Raft, and the region still
 // uses the secrets that they knew.
-func (v *View) checkRevokedReplicas() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkRevokedReplicas() (out []feature.Problem) {
 	for _, m := range v.Members {
 		if m.Replica.Region != v.Self.Region || len(m.Replica.PublicKey) == 0 {
 			continue
@@ -78,7 +74,6 @@ func (v *View) checkRevokedReplicas() []feature.Problem {
 			continue
 		}
 		out = append(out, feature.Problem{
-			Severity: severe,
 			Code:     codeReplicaRevoked,
 			Subject:  "replica " + m.Replica.Name,
 			Expected: "a member with a trusted key",
@@ -105,7 +100,7 @@ func (v *View) checkSecrets() []feature.Problem {
 		if err == nil || onlyForVoters {
 			continue
 		}
-		p := feature.Problem{Severity: severe, Code: codeSecretLocked, Subject: "secret " + secret.Name,
+		p := feature.Problem{Code: codeSecretLocked, Subject: "secret " + secret.Name,
 			Expected: "this replica's key can unseal the secret", Found: err.Error(),
 			Action: "check whether the replica uses the data directory that it joined with, and put back a copy of identity/seal.key; " +
 				"see its state: federator status. Only if that key is lost, run federator leave " + v.Self.Name + ", and join again"}

@@ -12,25 +12,20 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/problem"
+	"github.com/federator/federator/signals/health"
 )
 
 var (
-	codeImportsUnanswered = problem.Declare("imports-unanswered", problem.Warning, "API server does not respond",
-		"The API server has not responded for 10 s.")
-	codeImportsRefused = problem.Declare("imports-refused", problem.Error, "Replica may not write imports",
-		"A replica may not become the writer of the imports, because a role or binding is missing.")
-	codeImportsUnwritten = problem.Declare("imports-unwritten", problem.Warning, "Imports are not written",
-		"No replica holds the writer's Lease, or the ServiceImport CRD is not installed.")
-	codeImportsBehind = problem.Declare("imports-behind", problem.Warning, "Imports are out of date",
-		"For a minute, the writer has skipped imports that were written from [newer data than it "+
-			"has](../../kube/DESIGN.md#the-import-writer).")
-	codeImportsRejected = problem.Declare("imports-rejected", problem.Error, "Import is refused",
-		"The API server keeps refusing the writes of an import, so its endpoints are missing or outdated.")
-	codeImportsForeign = problem.Declare("imports-foreign", problem.Warning, "Name of an import is taken",
-		"An object that federator did not create has a name that an import needs.")
-	codeImportsContested = problem.Declare("imports-contested", problem.Warning, "Imports are being reverted",
-		"Something, such as an admission webhook, keeps [reverting](../../kube/DESIGN.md#the-import-writer) an object of an import or "+
-			"the conditions of an export.")
+	codeImportsUnanswered = problem.Services.Declare("imports-unanswered", problem.Warning, "API server does not respond",
+		problem.ShowsAfter(10*time.Second))
+	codeImportsRefused   = problem.Services.Declare("imports-refused", problem.Error, "Replica may not write imports")
+	codeImportsUnwritten = problem.Services.Declare("imports-unwritten", problem.Warning, "Imports are not written")
+	codeImportsBehind    = problem.Services.Declare("imports-behind", problem.Warning, "Imports are out of date",
+		problem.See("../../kube/DESIGN.md#the-import-writer"), problem.ShowsAfter(time.Minute))
+	codeImportsRejected  = problem.Services.Declare("imports-rejected", problem.Error, "Import is refused")
+	codeImportsForeign   = problem.Services.Declare("imports-foreign", problem.Warning, "Name of an import is taken")
+	codeImportsContested = problem.Services.Declare("imports-contested", problem.Warning, "Imports are being reverted",
+		problem.See("../../kube/DESIGN.md#the-import-writer"))
 )
 
 // Imports is the state of the ServiceImports in this replica's Kubernetes cluster. One replica, the writer, maintains them.
@@ -46,14 +41,8 @@ type Imports struct {
 	Rejected map[catalog.ServiceName]string
 }
 
-const (
-	// unansweredAfter is how long the API server may be unreachable, and unwrittenAfter how long there
-	// may be no writer, before check reports it. Both allow for a restart.
-	unansweredAfter = 10 * time.Second
-	unwrittenAfter  = 30 * time.Second
-	// behindAfter is how long the writer's data may be older than the existing imports.
-	behindAfter = time.Minute
-)
+// unwrittenAfter is how long there may be no writer after a start.
+const unwrittenAfter = 30 * time.Second
 
 func (i *Imports) toProto() *pb.ImportsStatus {
 	if i == nil {
@@ -61,7 +50,7 @@ func (i *Imports) toProto() *pb.ImportsStatus {
 	}
 	return &pb.ImportsStatus{
 		Writer: i.Writer, Holder: i.Holder, UnansweredSince: feature.Timestamp(i.Unanswered), Refused: i.Refused,
-		Imports: uint32(i.Imports), Behind: uint32(i.Behind), Foreign: brief.Most(i.Foreign, maxPerCode), Contested: brief.Most(i.Contested, maxPerCode),
+		Imports: uint32(i.Imports), Behind: uint32(i.Behind), Foreign: brief.Most(i.Foreign, health.MaxPerCode), Contested: brief.Most(i.Contested, health.MaxPerCode),
 	}
 }
 
@@ -74,28 +63,26 @@ func (v *View) checkImports() []feature.Problem {
 	subject := "imports of cluster " + v.Self.Cluster
 	switch {
 	case !imports.Unanswered.IsZero():
-		if v.Now.Sub(imports.Unanswered) > unansweredAfter {
-			out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnanswered, Subject: subject,
-				Expected: "the API server responds",
-				Found:    "it does not respond to this replica; existing imports stay unchanged, and kube-proxy keeps using them",
-				Action:   "fix the connection to the Kubernetes API server; all imports are reconciled when it is back",
-				Since:    imports.Unanswered})
-		}
+		out = append(out, feature.Problem{Code: codeImportsUnanswered, Subject: subject,
+			Expected: "the API server responds",
+			Found:    "it does not respond to this replica; existing imports stay unchanged, and kube-proxy keeps using them",
+			Action:   "fix the connection to the Kubernetes API server; all imports are reconciled when it is back",
+			Since:    imports.Unanswered})
 	case imports.Refused != "":
-		out = append(out, feature.Problem{Severity: severe, Code: codeImportsRefused, Subject: subject,
+		out = append(out, feature.Problem{Code: codeImportsRefused, Subject: subject,
 			Expected: "replicas may read and acquire the import writer's Lease", Found: imports.Refused,
 			Action: "apply the manifests of this release, which include the roles and bindings: federator install --context CLUSTER"})
 	case imports.Unknown != "":
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject,
+		out = append(out, feature.Problem{Code: codeImportsUnwritten, Subject: subject,
 			Expected: "the API server serves the resource types that imports use", Found: imports.Unknown,
 			Action: "install the CustomResourceDefinitions of the Multi-Cluster Services API; until then no service is imported"})
 	case imports.Holder == "" && !imports.Writer && v.Now.Sub(v.Started) > unwrittenAfter:
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportsUnwritten, Subject: subject,
+		out = append(out, feature.Problem{Code: codeImportsUnwritten, Subject: subject,
 			Expected: "one replica writes the imports", Found: "no replica holds the Lease federator-imports",
 			Action: "a replica normally acquires the Lease within 15 seconds; if none does, look for halted or removed replicas among the other problems, and read the logs of the cluster's replicas"})
 	}
-	if !imports.BehindSince.IsZero() && v.Now.Sub(imports.BehindSince) > behindAfter {
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportsBehind, Subject: subject,
+	if !imports.BehindSince.IsZero() {
+		out = append(out, feature.Problem{Code: codeImportsBehind, Subject: subject,
 			Expected: "the writer's data is at least as new as the existing imports",
 			Found: fmt.Sprintf("%d services are not updated, because another replica wrote their imports from newer data",
 				imports.Behind),
@@ -105,7 +92,6 @@ func (v *View) checkImports() []feature.Problem {
 	}
 	for _, name := range slices.SortedFunc(maps.Keys(imports.Rejected), catalog.ServiceName.Compare) {
 		out = append(out, feature.Problem{
-			Severity: feature.Error,
 			Code:     codeImportsRejected,
 			Subject:  "ServiceImport " + name.String(),
 			Expected: "the API server accepts its import",
@@ -114,13 +100,13 @@ func (v *View) checkImports() []feature.Problem {
 		})
 	}
 	for _, object := range imports.Foreign {
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportsForeign, Subject: object,
+		out = append(out, feature.Problem{Code: codeImportsForeign, Subject: object,
 			Expected: "the name is free, or federator manages the object",
 			Found:    "an object that federator did not create has this name, and federator does not change it",
 			Action:   "delete or rename the object; the import then completes automatically"})
 	}
 	for _, object := range imports.Contested {
-		p := feature.Problem{Severity: warning, Code: codeImportsContested, Subject: object,
+		p := feature.Problem{Code: codeImportsContested, Subject: object,
 			Expected: "the object stays as this replica writes it",
 			Found:    "another controller or a webhook keeps reverting it, so federator writes it less often",
 			Action:   "find the other writer with kubectl get KIND NAME -o yaml --show-managed-fields, and check the admission webhooks; configure them to ignore objects with the label federator.dev/import"}

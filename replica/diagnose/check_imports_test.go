@@ -22,7 +22,7 @@ func importCases() []problemCase {
 		setup: with(Imports{Holder: "us-west-1"}),
 	}, {
 		name:  "the API server restarts",
-		setup: with(Imports{Holder: "us-west-1", Unanswered: ago(unansweredAfter / 2)}),
+		setup: with(Imports{Holder: "us-west-1", Unanswered: ago(codeImportsUnanswered.ShowsAfter / 2)}),
 	}, {
 		name:     "the API server is unreachable, which hides an earlier refusal",
 		setup:    with(Imports{Holder: "us-west-1", Unanswered: ago(time.Minute), Refused: "before"}),
@@ -48,10 +48,10 @@ func importCases() []problemCase {
 		setup: func(v *View) { v.Imports, v.Started = &Imports{}, ago(10*time.Second) },
 	}, {
 		name:  "the writer has just begun and catches up",
-		setup: with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: ago(behindAfter - 10*time.Second)}),
+		setup: with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: ago(codeImportsBehind.ShowsAfter - 10*time.Second)}),
 	}, {
 		name:     "the writer's data is older than the imports",
-		setup:    with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: ago(2 * behindAfter)}),
+		setup:    with(Imports{Writer: true, Holder: "us-west-0", Behind: 3, BehindSince: ago(2 * codeImportsBehind.ShowsAfter)}),
 		want:     []finding{{Severity: "warning", Code: "imports-behind", Subject: "imports of cluster us-west-0"}},
 		wantText: "3 services are not updated",
 	}, {

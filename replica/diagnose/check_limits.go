@@ -9,22 +9,21 @@ import (
 )
 
 var (
-	codeLimitNear = problem.Declare("limit-near", problem.Warning, "Supported limit is nearly reached",
-		"The federation has more than 90 % of a [supported limit](limits.md#size-of-a-federation).")
-	codeLimitReached = problem.Declare("limit-reached", problem.Warning, "Supported limit is reached",
-		"The federation has reached a [supported limit](limits.md#size-of-a-federation).")
-	codeSizeUntested = problem.Declare("size-untested", problem.Warning, "Federation is larger than any that was tested",
-		"The federation exceeds [the largest size that has run](limits.md#size-of-a-federation) as a whole.")
+	codeLimitNear = problem.Regions.Declare("limit-near", problem.Warning, "Supported limit is nearly reached",
+		problem.See("limits.md#size-of-a-federation"))
+	codeLimitReached = problem.Regions.Declare("limit-reached", problem.Warning, "Supported limit is reached",
+		problem.See("limits.md#size-of-a-federation"))
+	codeSizeUntested = problem.Regions.Declare("size-untested", problem.Warning, "Federation is larger than any that was tested",
+		problem.See("limits.md#size-of-a-federation"))
 )
 
 // checkLimits reports each supported limit, such as the number of services, that is reached or nearly reached.
-func (v *View) checkLimits() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkLimits() (out []feature.Problem) {
 	for _, use := range v.Usage.Uses() {
 		if !use.Near() {
 			continue
 		}
-		p := feature.Problem{Severity: warning, Code: codeLimitNear, Subject: use.Resource + " of the " + use.Scope,
+		p := feature.Problem{Code: codeLimitNear, Subject: use.Resource + " of the " + use.Scope,
 			Expected: "at most " + use.Limit.String(),
 			Found:    use.Amount() + "; more will be refused at the limit", Action: "see what is in use: federator status; " + use.Remedy}
 		if use.Reached() {
@@ -48,7 +47,6 @@ func (v *View) checkTestedSize() []feature.Problem {
 	}
 	const size = "%d regions, and %d services with a capacity, counted once for each cluster"
 	return []feature.Problem{{
-		Severity: warning,
 		Code:     codeSizeUntested,
 		Subject:  "size of the federation",
 		Expected: "at most the tested size of " + fmt.Sprintf(size, limits.TestedRegions, limits.TestedCapacities),

@@ -38,12 +38,9 @@ func withExternal(spec external.Spec, unresolved ...string) func(*View) {
 // that remain from earlier lookups.
 type unresolvedHost int
 
-func (kept unresolvedHost) Examine(*feature.Facts) []feature.Examination {
+func (kept unresolvedHost) Examine(*feature.Facts) []feature.Problem {
 	set := catalog.SetKey{Cluster: "west-1", Service: catalog.ServiceName{Namespace: "shop", Name: "db"}}
-	return []feature.Examination{{
-		Name:     "host names",
-		Problems: []feature.Problem{hostendpoints.Unresolved(set, "db.example", failedLookup, int(kept))},
-	}}
+	return []feature.Problem{hostendpoints.Unresolved(set, "db.example", failedLookup, int(kept))}
 }
 
 func (kept unresolvedHost) add(v *View) { v.Features = append(v.Features, kept) }

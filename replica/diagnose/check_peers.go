@@ -16,40 +16,28 @@ import (
 )
 
 var (
-	codeReplicaDead = problem.Declare("replica-dead", problem.Warning, "Replica is down",
-		"[A replica died](../operate/recover-replica.md#a-replica-died).",
-		problem.Timeout, problem.OfPlace)
-	codeClockSkew = problem.Declare("clock-skew", problem.Error|problem.Warning, "Clocks differ",
-		"[Clocks are wrong](../operate/recover-replica.md#clocks-are-wrong).",
-		problem.Timeout)
-	codeProtocolRange = problem.Declare("protocol-range", problem.Error, "Replica does not support the region's protocol",
-		"A replica does not support the protocol that its region uses.")
-	codeReplicaTooOld = problem.Declare("replica-too-old", problem.Error, "Replica runs a release that is too old",
-		"A replica is on record with a release that this one [refuses](../install/upgrade.md#older-releases).")
-	codeProtocolOld = problem.Declare("protocol-old", problem.Info, "Region uses an older protocol",
-		"An [upgrade](../install/upgrade.md) is not finished, so the region still uses an older protocol.")
-	codeMixedBuilds = problem.Declare("mixed-builds", problem.Info, "Replicas run different releases",
-		"An [upgrade](../install/upgrade.md) is not finished, so replicas run different builds.")
-	codeIsolated = problem.Declare("isolated", problem.Error, "No other region is reachable",
-		"[No other region answers](../operate/recover.md#this-region-is-isolated).",
-		problem.Timeout, problem.LostRegion)
-	codeRegionSilent = problem.Declare("region-silent", problem.Warning, "Region does not answer",
-		"[A region's replicas do not answer](../operate/recover.md#a-region-is-unreachable), and its endpoints are being probed.",
-		problem.Timeout, problem.LostRegion)
-	codeRegionControlPlaneLost = problem.Declare("region-control-plane-lost", problem.Error, "Region's replicas are unreachable",
-		"[A region's replicas do not answer](../operate/recover.md#a-region-is-unreachable), but its endpoints do.",
-		problem.Timeout, problem.LostRegion)
-	codeRegionOut = problem.Declare("region-out", problem.Error, "Region is down",
-		"[A region's replicas do not answer](../operate/recover.md#a-region-is-unreachable), and neither do its endpoints.",
-		problem.Timeout, problem.LostRegion)
-	codeRegionUnknown = problem.Declare("region-unknown", problem.Warning, "No data has arrived from a region",
-		"[A region's data is missing](../operate/recover.md#data-of-a-region-is-stale).")
-	codeStreamStale = problem.Declare("stream-stale", problem.Warning, "Region's data is stale",
-		"[A region's data is stale](../operate/recover.md#data-of-a-region-is-stale).",
-		problem.Timeout, problem.OfPlace)
-	codeStreamLag = problem.Declare("stream-lag", problem.Warning, "Replication from a region lags",
-		"Many [changes of a region](../operate/recover.md#data-of-a-region-is-stale) have not arrived yet.",
-		problem.Timeout)
+	codeReplicaDead = problem.Replicas.Declare("replica-dead", problem.Warning, "Replica is down",
+		problem.See("../operate/recover-replica.md#a-replica-died"), problem.Follows(problem.PausedReplica, problem.LostRegion),
+		problem.HiddenBy(problem.LostRegion))
+	codeClockSkew = problem.Replicas.Declare("clock-skew", problem.Error|problem.Warning, "Clocks differ",
+		problem.See("../operate/recover-replica.md#clocks-are-wrong"), problem.Follows(problem.PausedReplica))
+	codeProtocolRange = problem.Replicas.Declare("protocol-range", problem.Error, "Replica does not support the region's protocol")
+	codeReplicaTooOld = problem.Replicas.Declare("replica-too-old", problem.Error, "Replica runs a release that is too old",
+		problem.See("../install/upgrade.md#older-releases"))
+	codeRegionSilent = problem.Regions.Declare("region-silent", problem.Warning, "Region does not answer",
+		problem.See("../operate/recover.md#a-region-is-unreachable"), problem.Follows(problem.PausedReplica))
+	codeRegionControlPlaneLost = problem.Regions.Declare("region-control-plane-lost", problem.Error, "Region's replicas are unreachable",
+		problem.See("../operate/recover.md#a-region-is-unreachable"), problem.Follows(problem.PausedReplica))
+	codeRegionOut = problem.Regions.Declare("region-out", problem.Error, "Region is down",
+		problem.See("../operate/recover.md#a-region-is-unreachable"), problem.Follows(problem.PausedReplica))
+	codeRegionUnknown = problem.Regions.Declare("region-unknown", problem.Warning, "No data has arrived from a region",
+		problem.See("../operate/recover.md#data-of-a-region-is-stale"), problem.HiddenBy(problem.LostRegion))
+	codeStreamStale = problem.Regions.Declare("stream-stale", problem.Warning, "Region's data is stale",
+		problem.See("../operate/recover.md#data-of-a-region-is-stale"), problem.Follows(problem.PausedReplica, problem.LostRegion),
+		problem.HiddenBy(problem.LostRegion))
+	codeStreamLag = problem.Regions.Declare("stream-lag", problem.Warning, "Replication from a region lags",
+		problem.See("../operate/recover.md#data-of-a-region-is-stale"), problem.Follows(problem.PausedReplica),
+		problem.HiddenBy(problem.LostRegion))
 )
 
 // checkReach reports the unreachable regions. If all other regions are unreachable, it reports this region as isolated instead.
@@ -161,8 +149,7 @@ func (r *RegionView) hasNoData() bool { return r.Version == (catalog.Version{}) 
 
 func (v *View) isolatedProblem() feature.Problem {
 	p := feature.Problem{
-		Severity: severe,
-		Code:     codeIsolated,
+		Code:     feature.CodeIsolated,
 		Subject:  v.regionSubject(),
 		Affects:  feature.OfRegion(v.Self.Region),
 		Expected: "an answer from at least one other region",
@@ -237,14 +224,10 @@ func (v *View) isolatedSince() (since time.Time) {
 // maxStreamLag is the lag of a stream, in changes, at which check reports it.
 const maxStreamLag = 100
 
-// checkStreams reports reachable regions whose data is not fresh.
-func (v *View) checkStreams() []feature.Problem {
-	var out []feature.Problem
-	for _, r := range v.Regions {
-		if r.Own || r.removed() || r.Reach != catalog.Reachable || v.Conditions.Isolated {
-			continue
-		}
-		p := feature.Problem{Severity: warning, Code: codeStreamStale, Subject: "region " + r.Name,
+// checkStreams reports the regions whose data is not fresh.
+func (v *View) checkStreams() (out []feature.Problem) {
+	for _, r := range v.otherRegions() {
+		p := feature.Problem{Code: codeStreamStale, Subject: "region " + r.Name,
 			Expected: "an update from its replication stream within " + freshFor.String()}
 		p.Affects = feature.OfRegion(r.Name)
 		p.Action = "check that its peer ports are reachable over TCP, and read the logs in both regions"
@@ -269,23 +252,20 @@ func (v *View) checkStreams() []feature.Problem {
 	return out
 }
 
-// checkRemoteReplicas reports dead replicas of other regions that are otherwise reachable.
-func (v *View) checkRemoteReplicas() []feature.Problem {
-	var out []feature.Problem
+// checkRemoteReplicas reports dead replicas of other regions.
+func (v *View) checkRemoteReplicas() (out []feature.Problem) {
 	for _, m := range v.Members {
-		r := v.region(m.Replica.Region)
-		regionReachable := r != nil && r.Reach == catalog.Reachable && !v.Conditions.Isolated
-		if m.Replica.Region == v.Self.Region || m.Liveness != "dead" || !regionReachable {
+		if m.Replica.Region == v.Self.Region || m.Liveness != "dead" {
 			continue
 		}
 		path := "UDP at " + m.GossipAddress
 		if gossip.TCPOnly(m.GossipAddress) || gossip.TCPOnly(v.Self.GossipAddress) {
 			path = "TCP at " + m.PeerAddress
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: codeReplicaDead,
+		out = append(out, feature.Problem{Code: codeReplicaDead,
 			Subject: "replica " + m.Replica.Region + "/" + m.Replica.Name, Expected: "the replica answers heartbeats",
 			Found:  "no answer, although other replicas of its region answer",
-			Action: "check whether it is running and reachable over " + path, Since: m.LastEvidence, Affects: feature.OfRegion(r.Name)})
+			Action: "check whether it is running and reachable over " + path, Since: m.LastEvidence, Affects: feature.OfRegion(m.Replica.Region)})
 	}
 	return out
 }
@@ -293,8 +273,7 @@ func (v *View) checkRemoteReplicas() []feature.Problem {
 // toleratedSkew is the largest clock skew that check does not report.
 const toleratedSkew = time.Second
 
-func (v *View) checkClocks() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkClocks() (out []feature.Problem) {
 	peers := 0
 	for _, m := range v.Members {
 		if m.Self || m.LastEvidence.IsZero() {
@@ -328,19 +307,13 @@ func describeSkew(skew time.Duration) string {
 	return brief.About(skew).String() + " ahead of this replica's clock"
 }
 
-// checkBuilds reports replicas whose protocol versions do not fit their region, and mixed versions.
-func (v *View) checkBuilds() []feature.Problem {
-	var out []feature.Problem
-	builds := map[string][]string{}
+// checkBuilds reports replicas whose protocol versions do not fit their region.
+func (v *View) checkBuilds() (out []feature.Problem) {
 	for _, m := range v.Members {
 		name := m.Replica.Region + "/" + m.Replica.Name
-		if m.Build != "" {
-			builds[m.Build] = append(builds[m.Build], name)
-		}
 		isSelf := m.Replica.Region == v.Self.Region && m.Replica.Name == v.Self.Name // its record is outdated just after an upgrade
 		if err := raftprotocol.CheckPeer("replica "+name, m.MaxProtocol); err != nil && !isSelf {
 			out = append(out, feature.Problem{
-				Severity: severe,
 				Code:     codeReplicaTooOld,
 				Subject:  "replica " + name,
 				Affects:  feature.OfRegion(m.Replica.Region),
@@ -354,37 +327,17 @@ func (v *View) checkBuilds() []feature.Problem {
 			continue
 		}
 		if m.MinProtocol > v.About.Protocol || m.MaxProtocol < v.About.Protocol {
-			out = append(out, feature.Problem{Severity: severe, Code: codeProtocolRange, Subject: "replica " + m.Replica.Name,
+			out = append(out, feature.Problem{Code: codeProtocolRange, Subject: "replica " + m.Replica.Name,
 				Affects:  feature.OfRegion(v.Self.Region),
 				Expected: fmt.Sprintf("it supports protocol %d, which the region uses", v.About.Protocol),
 				Found:    fmt.Sprintf("it supports protocols %d to %d", m.MinProtocol, m.MaxProtocol),
 				Action:   "run a release on that replica that supports the protocol"})
-		} else if m.MaxProtocol < state.Protocol {
-			out = append(out, feature.Problem{Severity: info, Code: codeProtocolOld, Subject: "replica " + m.Replica.Name,
-				Expected: fmt.Sprintf("protocol %d", state.Protocol),
-				Found:    fmt.Sprintf("it supports only protocols up to %d, so the region cannot use newer features", m.MaxProtocol),
-				Action:   "upgrade it to finish the upgrade of the region"})
 		}
 	}
-	return append(out, mixedBuilds(builds)...)
+	return out
 }
 
-// mixedBuilds lists which versions run where. Mixed versions are normal during an upgrade.
-func mixedBuilds(builds map[string][]string) []feature.Problem {
-	if len(builds) < 2 {
-		return nil
-	}
-	var parts []string
-	for build, names := range builds {
-		slices.Sort(names)
-		parts = append(parts, fmt.Sprintf("%s on %s", build, strings.Join(brief.Most(names, 3), ", ")))
-	}
-	slices.Sort(parts)
-	return []feature.Problem{{Severity: info, Code: codeMixedBuilds, Subject: "the federation", Expected: "one version, except during an upgrade",
-		Found: strings.Join(parts, "; "), Action: "finish the upgrade"}}
-}
-
-var reachCodes = map[catalog.Reach]problem.Code{
+var reachCodes = map[catalog.Reach]*problem.Kind{
 	catalog.Silent:           codeRegionSilent,
 	catalog.ControlPlaneLost: codeRegionControlPlaneLost,
 	catalog.Out:              codeRegionOut,

@@ -7,8 +7,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeKubernetesRights = problem.Declare("kubernetes-rights", problem.Error, "Kubernetes permission is missing",
-	"The API server denies a replica a [permission](../operate/recover-source.md#missing-crds-or-permissions) that it needs.")
+var codeKubernetesRights = problem.Replicas.Declare("kubernetes-rights", problem.Error, "Kubernetes permission is missing",
+	problem.See("../operate/recover-source.md#missing-crds-or-permissions"))
 
 // MissingRight is a permission that the API server denies to this replica.
 type MissingRight struct {
@@ -21,14 +21,13 @@ type MissingRight struct {
 	Since time.Time
 }
 
-func (v *View) checkPermissions() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkPermissions() (out []feature.Problem) {
 	for _, r := range v.MissingRights {
 		found := "the API server denies it"
 		if r.Where != "" {
 			found += " for " + r.Where
 		}
-		out = append(out, feature.Problem{Severity: severe, Code: codeKubernetesRights, Subject: r.Right,
+		out = append(out, feature.Problem{Code: codeKubernetesRights, Subject: r.Right,
 			Expected: "the service account of this replica may " + r.Right, Found: found,
 			Action: "grant it in " + r.Role +
 				", or apply the manifests of this release again (federator install --context CLUSTER); the replica needs no restart",

@@ -8,8 +8,9 @@ import (
 )
 
 func withOutsideTraffic(v *View, regions ...string) {
-	v.KnownRegions = v.Conditions.Regions()
-	v.Conditions.Policies = map[string]catalog.Policy{"shop/checkout": {OutsideTraffic: &catalog.OutsideTraffic{Regions: regions}}}
+	policy := catalog.Policy{OutsideTraffic: &catalog.OutsideTraffic{Regions: regions}}
+	v.Conditions.Policies = map[string]catalog.Policy{"shop/checkout": policy}
+	v.Objects = append(v.Objects, object(catalog.KindPolicy, "shop/checkout", policy))
 }
 
 var _ = registerCases(
@@ -25,7 +26,7 @@ var _ = registerCases(
 	problemCase{
 		name:     "outside traffic names an unknown region",
 		setup:    func(v *View) { withOutsideTraffic(v, "us-west", "eu-centrl") },
-		want:     []finding{{Severity: "warning", Code: "outside-unknown-region", Subject: "policy shop/checkout"}},
+		want:     []finding{{Severity: "warning", Code: "policy-region", Subject: "policy shop/checkout"}},
 		wantText: "eu-centrl",
 	},
 )

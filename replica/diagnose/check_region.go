@@ -15,54 +15,42 @@ import (
 )
 
 var (
-	codeNotReady = problem.Declare("not-ready", problem.Warning, "Replica is not ready",
-		"The replica is still starting, or another server is using its DNS or HTTP port.",
-		problem.Timeout)
-	codeRaftHalted = problem.Declare("raft-halted", problem.Error, "Replica has halted",
-		"[A replica halted](../operate/recover-replica.md#a-replica-halted).")
-	codeRaft     = problem.Declare("raft", problem.Error, "Raft reports an error", "A replica's Raft reports another error.")
-	codeNoLeader = problem.Declare("no-leader", problem.Error, "Region has no leader",
-		"A leader election is in progress or keeps failing, or the leader cannot reach a new replica.",
-		problem.Timeout, problem.OfRaft)
-	codeQuorumLost = problem.Declare("quorum-lost", problem.Error, "Region has lost its quorum",
-		"[No majority of the voters answers](../operate/recover.md#the-region-has-lost-its-quorum).",
-		problem.Timeout, problem.OfRaft)
-	codeRaftLag = problem.Declare("raft-lag", problem.Warning, "Replica is behind its leader",
-		"A replica is more than 1,000 committed changes behind.",
-		problem.Timeout)
-	codeFewReplicas = problem.Declare("few-replicas", problem.Warning, "Region has too few replicas",
-		"The region has fewer than three replicas, and cannot tolerate the loss of a voter.")
-	codeFewVoters = problem.Declare("few-voters", problem.Warning|problem.Info, "Region has too few voters",
-		"Fewer than three of the region's replicas vote. That is normal for a minute after a join.",
-		problem.Timeout, problem.OfRaft)
-	codeClusterHoldsQuorum = problem.Declare("cluster-holds-quorum", problem.Warning, "Quorum depends on one cluster",
-		"The region would [lose its quorum if one cluster failed](../operate/clusters.md#voters).")
-	codeDisk = problem.Declare("disk", problem.Error, "Disk cannot be written",
-		"[The disk is full](../operate/recover-replica.md#the-disk-is-full), or cannot be written.")
-	codeDiskLow = problem.Declare("disk-low", problem.Warning, "Disk is nearly full",
-		"[The disk is nearly full](../operate/recover-replica.md#the-disk-is-full).")
-	codeImportCache = problem.Declare("import-cache", problem.Warning, "Cache of other regions cannot be written",
-		"The cache of other regions' data cannot be written, usually because [the disk is full](../operate/recover-replica.md#the-disk-is-full).")
-	codeDiskHung = problem.Declare("disk-hung", problem.Error, "Disk hangs",
-		"[The disk hangs](../operate/recover-replica.md#the-disk-hangs-or-is-slow).")
-	codeDiskSlow = problem.Declare("disk-slow", problem.Warning, "Disk is slow",
-		"[The disk is slow](../operate/recover-replica.md#the-disk-hangs-or-is-slow).",
-		problem.Timeout)
-	codeRegionRemoved = problem.Declare("region-removed", problem.Error, "Region was removed",
-		"[This region was removed](../operate/recover.md#a-removed-region-comes-back).")
-	codeNeedsEpoch = problem.Declare("needs-epoch", problem.Error, "Region is waiting for a new epoch",
-		"The region was recovered or restored, and is waiting for a new epoch from the authority region.")
-	codeObjectsSuspect = problem.Declare("objects-suspect", problem.Warning, "Restored region is waiting for policies",
-		"The region was restored, and [not every other region has answered yet](consistency.md#after-a-restore).")
+	codeNotReady = problem.Replicas.Declare("not-ready", problem.Warning, "Replica is not ready",
+		problem.Follows(problem.PausedReplica), problem.HiddenBy(problem.InPlace("disk-hung")))
+	codeRaftHalted = problem.Replicas.Declare("raft-halted", problem.Error, "Replica has halted",
+		problem.See("../operate/recover-replica.md#a-replica-halted"))
+	codeRaft = problem.Replicas.Declare("raft", problem.Error, "Raft reports an error",
+		problem.HiddenBy(problem.InPlace("raft-halted")))
+	codeNoLeader = problem.Replicas.Declare("no-leader", problem.Error, "Region has no leader",
+		problem.Follows(problem.PausedReplica, problem.PausedVoter), problem.HiddenBy(problem.InPlace("disk-hung", "raft-halted")))
+	codeQuorumLost = problem.Replicas.Declare("quorum-lost", problem.Error, "Region has lost its quorum",
+		problem.See("../operate/recover.md#the-region-has-lost-its-quorum"),
+		problem.Follows(problem.PausedReplica, problem.PausedVoter), problem.HiddenBy(problem.InPlace("disk-hung", "raft-halted")))
+	codeRaftLag = problem.Replicas.Declare("raft-lag", problem.Warning, "Replica is behind its leader",
+		problem.Follows(problem.PausedReplica), problem.HiddenBy(problem.InPlace("disk-hung", "raft-halted")))
+	codeFewReplicas = problem.Replicas.Declare("few-replicas", problem.Warning, "Region has too few replicas")
+	codeFewVoters   = problem.Replicas.Declare("few-voters", problem.Warning|problem.Info, "Region has too few voters",
+		problem.Follows(problem.PausedReplica, problem.PausedVoter))
+	codeClusterHoldsQuorum = problem.Replicas.Declare("cluster-holds-quorum", problem.Warning, "Quorum depends on one cluster",
+		problem.See("../operate/clusters.md#voters"))
+	codeDisk = problem.Replicas.Declare("disk", problem.Error, "Disk cannot be written",
+		problem.See("../operate/recover-replica.md#the-disk-is-full"))
+	codeDiskLow = problem.Replicas.Declare("disk-low", problem.Warning, "Disk is nearly full",
+		problem.See("../operate/recover-replica.md#the-disk-is-full"))
+	codeImportCache = problem.Replicas.Declare("import-cache", problem.Warning, "Cache of other regions cannot be written",
+		problem.See("../operate/recover-replica.md#the-disk-is-full"), problem.Follows(problem.OfSubject("disk")))
+	codeDiskHung = problem.Replicas.Declare("disk-hung", problem.Error, "Disk hangs",
+		problem.See("../operate/recover-replica.md#the-disk-hangs-or-is-slow"))
+	codeDiskSlow = problem.Replicas.Declare("disk-slow", problem.Warning, "Disk is slow",
+		problem.See("../operate/recover-replica.md#the-disk-hangs-or-is-slow"), problem.Follows(problem.PausedReplica))
+	codeNeedsEpoch     = problem.Regions.Declare("needs-epoch", problem.Error, "Region is waiting for a new epoch")
+	codeObjectsSuspect = problem.Regions.Declare("objects-suspect", problem.Warning, "Restored region is waiting for policies",
+		problem.See("consistency.md#after-a-restore"))
 )
 
-func (v *View) checkReady() []feature.Problem {
-	if v.diskHangs() {
-		return nil // the problem disk-hung reports the cause
-	}
-	var out []feature.Problem
+func (v *View) checkReady() (out []feature.Problem) {
 	for _, what := range v.WaitingFor {
-		out = append(out, feature.Problem{Severity: warning, Code: codeNotReady, Subject: v.replicaSubject(),
+		out = append(out, feature.Problem{Code: codeNotReady, Subject: v.replicaSubject(),
 			Expected: "ready to serve", Found: "waiting for " + what,
 			Action: "this is normal for a few seconds after a start; if it persists, read the other problems and the agent's log",
 			Since:  v.Started})
@@ -70,31 +58,23 @@ func (v *View) checkReady() []feature.Problem {
 	return out
 }
 
-func (v *View) diskHangs() bool {
-	return slices.ContainsFunc(v.RaftErrors, func(err error) bool { return state.CodeOf(err) == "disk-hung" })
-}
-
 func (v *View) replicaSubject() string { return "replica " + v.Self.Name }
 
 func (v *View) regionSubject() string { return "region " + v.Self.Region }
 
 // checkRaft reports a halted replica, and a region without a leader.
-func (v *View) checkRaft() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkRaft() (out []feature.Problem) {
 	for _, err := range v.RaftErrors {
 		switch state.CodeOf(err) {
 		case state.ErrHalted.Code:
-			return []feature.Problem{{Severity: severe, Code: codeRaftHalted, Subject: v.replicaSubject(),
+			out = append(out, feature.Problem{Code: codeRaftHalted, Subject: v.replicaSubject(),
 				Expected: "the replica can apply every entry of the Raft log", Found: err.Error(),
-				Action: "run a newer release on this replica; no data is lost, and the other replicas keep working", Since: v.Started}}
+				Action: "run a newer release on this replica; no data is lost, and the other replicas keep working", Since: v.Started})
 		case "disk", "disk-low", "disk-hung", "disk-slow", "needs-epoch", state.ErrNotLeader.Code: // other checks report these
 		default:
-			out = append(out, feature.Problem{Severity: severe, Code: codeRaft, Subject: v.replicaSubject(),
+			out = append(out, feature.Problem{Code: codeRaft, Subject: v.replicaSubject(),
 				Expected: "Raft reports no errors", Found: err.Error(), Action: "read the agent's log"})
 		}
-	}
-	if v.diskHangs() {
-		return out // this replica cannot know whether its region has a leader
 	}
 	switch {
 	case v.Stats.Leader != "":
@@ -113,14 +93,14 @@ func (v *View) checkFirstContact() []feature.Problem {
 	if v.Now.Sub(v.Started) < firstContactWithin {
 		return nil
 	}
-	return []feature.Problem{{Severity: severe, Code: codeNoLeader, Subject: v.regionSubject(), Expected: "a leader",
+	return []feature.Problem{{Code: codeNoLeader, Subject: v.regionSubject(), Expected: "a leader",
 		Found:  "no leader has contacted " + v.replicaSubject() + " since it joined",
 		Action: "check whether the region's other replicas are running and can reach it (" + unreachableCauses + ")", Since: v.Started}}
 }
 
 func (v *View) leaderless() feature.Problem {
 	voters, alive := v.countVoters()
-	p := feature.Problem{Severity: severe, Code: codeNoLeader, Subject: v.regionSubject(), Expected: "a leader",
+	p := feature.Problem{Code: codeNoLeader, Subject: v.regionSubject(), Expected: "a leader",
 		Found:  fmt.Sprintf("no leader; %d of %d voters answer", alive, voters),
 		Action: "an election normally takes less than a second; if this persists, read the logs of the voters", Since: v.Stats.LastContact}
 	if alive < quorum(voters) {
@@ -144,7 +124,7 @@ const maxRaftLag = 1000
 
 func (v *View) checkLag() []feature.Problem {
 	if behind := int64(v.Stats.CommitIndex) - int64(v.Stats.Applied); behind > maxRaftLag {
-		return []feature.Problem{{Severity: warning, Code: codeRaftLag, Subject: v.replicaSubject(), Expected: "all committed changes are applied",
+		return []feature.Problem{{Code: codeRaftLag, Subject: v.replicaSubject(), Expected: "all committed changes are applied",
 			Found: fmt.Sprintf("%d changes behind", behind), Action: "this is normal after a start; if the lag grows, check the replica's disk and CPU"}}
 	}
 	return nil
@@ -179,8 +159,7 @@ func (v *View) regionReplica(name string) *MemberView {
 }
 
 // checkVoters reports dead replicas of this region, and too few or badly spread voters.
-func (v *View) checkVoters() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkVoters() (out []feature.Problem) {
 	for _, m := range v.Members {
 		if m.Replica.Region == v.Self.Region && (m.Liveness == "dead" || m.Liveness == "suspect" || m.Liveness == "unknown") {
 			out = append(out, v.deadReplica(&m))
@@ -208,7 +187,7 @@ func (v *View) checkPromotions() []feature.Problem {
 	if alive < 3 || voters >= 3 || v.Stats.Leader == "" {
 		return nil
 	}
-	p := feature.Problem{Severity: warning, Code: codeFewVoters, Subject: v.regionSubject(), Expected: "at least three voters",
+	p := feature.Problem{Code: codeFewVoters, Subject: v.regionSubject(), Expected: "at least three voters",
 		Found:  fmt.Sprintf("only %d of %d replicas vote, so the region cannot tolerate the loss of a voter", voters, alive),
 		Action: "a new replica becomes a voter once it has caught up; if this persists, read the log of the leader"}
 	if v.Now.Sub(lastJoined) < promotionTime {
@@ -218,7 +197,7 @@ func (v *View) checkPromotions() []feature.Problem {
 }
 
 func (v *View) deadReplica(m *MemberView) feature.Problem {
-	p := feature.Problem{Severity: warning, Code: codeReplicaDead, Subject: "replica " + m.Replica.Name,
+	p := feature.Problem{Code: codeReplicaDead, Subject: "replica " + m.Replica.Name,
 		Expected: "the replica answers heartbeats every 200 ms", Found: "it is " + m.Liveness,
 		Action: "check whether it is running but unreachable (" + unreachableCauses + "), and start it if it has stopped; " +
 			"see when it last answered: federator members. Only if it is permanently lost, run federator leave " + m.Replica.Name,
@@ -237,7 +216,7 @@ func (v *View) deadReplica(m *MemberView) feature.Problem {
 }
 
 func (v *View) checkReplicaCount() []feature.Problem {
-	p := feature.Problem{Severity: warning, Code: codeFewReplicas, Subject: v.regionSubject(), Expected: "at least three replicas"}
+	p := feature.Problem{Code: codeFewReplicas, Subject: v.regionSubject(), Expected: "at least three replicas"}
 	switch own := v.region(v.Self.Region); {
 	case own == nil || own.replicas > 2:
 		return nil
@@ -267,7 +246,7 @@ func (v *View) checkVoterSpread() []feature.Problem {
 		if loss.Voters < 3 { // few-replicas or few-voters reports that
 			continue
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: codeClusterHoldsQuorum, Subject: "cluster " + loss.Clusters[0],
+		out = append(out, feature.Problem{Code: codeClusterHoldsQuorum, Subject: "cluster " + loss.Clusters[0],
 			Affects:  feature.OfCluster(loss.Clusters[0]),
 			Expected: fmt.Sprintf("at most %d of %d voters in one cluster", loss.Voters-quorum(loss.Voters), loss.Voters),
 			Found:    loss.Cause() + "; if it failed, " + loss.Stops() + "; " + regionquorum.Continues,
@@ -276,33 +255,32 @@ func (v *View) checkVoterSpread() []feature.Problem {
 	return out
 }
 
-func (v *View) checkDisks() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkDisks() (out []feature.Problem) {
 	for _, err := range v.RaftErrors {
 		switch state.CodeOf(err) {
 		case "disk":
-			out = append(out, feature.Problem{Severity: severe, Code: codeDisk, Subject: v.replicaSubject(),
+			out = append(out, feature.Problem{Code: codeDisk, Subject: v.replicaSubject(),
 				Expected: "writes to the data directory succeed", Found: err.Error(),
 				Action: "free space on the disk, or replace it; no acknowledged write is lost"})
 		case "disk-hung":
-			out = append(out, feature.Problem{Severity: severe, Code: codeDiskHung, Subject: v.replicaSubject(),
+			out = append(out, feature.Problem{Code: codeDiskHung, Subject: v.replicaSubject(),
 				Expected: "writes to the data directory complete",
 				Found:    err.Error() + "; the replica receives no changes, and neither votes nor leads",
 				Action: "check the volume and the kernel log (dmesg) on its machine, and whether a snapshot has frozen the file system; " +
 					"the replica recovers without a restart, and no acknowledged write is lost"})
 		case "disk-slow":
-			out = append(out, feature.Problem{Severity: warning, Code: codeDiskSlow, Subject: v.replicaSubject(),
+			out = append(out, feature.Problem{Code: codeDiskSlow, Subject: v.replicaSubject(),
 				Expected: "a write to the data directory takes less than 1s", Found: err.Error(),
 				Action: "check the load and the I/O limits of the volume, or move the data directory to a faster disk; " +
 					"meanwhile, if the replica is the leader: federator region transfer-leadership"})
 		case "disk-low":
-			out = append(out, feature.Problem{Severity: warning, Code: codeDiskLow, Subject: v.replicaSubject(),
+			out = append(out, feature.Problem{Code: codeDiskLow, Subject: v.replicaSubject(),
 				Expected: "at least 10% of the disk or 1 GiB is free", Found: err.Error(),
 				Action: "free space on the disk, or enlarge it, before writes fail"})
 		}
 	}
 	if v.CacheError != nil {
-		out = append(out, feature.Problem{Severity: warning, Code: codeImportCache, Subject: v.replicaSubject(),
+		out = append(out, feature.Problem{Code: codeImportCache, Subject: v.replicaSubject(),
 			Expected: "the catalogs of the other regions are cached on disk", Found: v.CacheError.Error(),
 			Action: "free space on the disk; until then, this replica has outdated data of the other regions if it restarts while they are unreachable"})
 	}
@@ -319,19 +297,18 @@ func (v *View) rejoinRemedy() string {
 }
 
 // checkEpoch reports that this region was removed from the federation, or has not fully rejoined after a recovery or restore.
-func (v *View) checkEpoch() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkEpoch() (out []feature.Problem) {
 	if by, epoch := v.removedBy(); by != "" {
-		out = append(out, feature.Problem{Severity: severe, Code: codeRegionRemoved, Subject: v.regionSubject(), Expected: "a member of the federation",
+		out = append(out, feature.Problem{Code: feature.CodeRegionRemoved, Subject: v.regionSubject(), Expected: "a member of the federation",
 			Found:  fmt.Sprintf("region %s reports that this region (epoch %d) was permanently removed; it serves only its own clients", by, epoch),
 			Action: v.rejoinRemedy()})
 	} else if own := v.region(v.Self.Region); own != nil && own.removed() {
-		out = append(out, feature.Problem{Severity: severe, Code: codeRegionRemoved, Subject: v.regionSubject(), Expected: "a member of the federation",
+		out = append(out, feature.Problem{Code: feature.CodeRegionRemoved, Subject: v.regionSubject(), Expected: "a member of the federation",
 			Found:  fmt.Sprintf("the region registry shows that this region (epoch %d) was permanently removed", own.Record.Epoch),
 			Action: v.rejoinRemedy(), Since: own.Record.Since})
 	}
 	if v.About.NeedsEpoch {
-		out = append(out, feature.Problem{Severity: severe, Code: codeNeedsEpoch, Subject: v.regionSubject(), Expected: "an epoch issued by the authority region",
+		out = append(out, feature.Problem{Code: codeNeedsEpoch, Subject: v.regionSubject(), Expected: "an epoch issued by the authority region",
 			Found: "the region was recovered or restored, and publishes nothing until it has a new epoch",
 			Action: "wait, because the region requests an epoch every second; if this persists, check whether the authority region is running and reachable: " +
 				"federator status. If regions have joined or moved since the backup, pass the peer address of one: federator region locate HOST:PORT. " +
@@ -346,7 +323,7 @@ func (v *View) checkEpoch() []feature.Problem {
 				found += "; no region has answered yet, so the objects of the backup are in effect, and may be outdated"
 			}
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: codeObjectsSuspect, Subject: v.regionSubject(),
+		out = append(out, feature.Problem{Code: codeObjectsSuspect, Subject: v.regionSubject(),
 			Expected: "the same policies, evacuations and operators as in the other regions",
 			Found:    found + "; until it has merged the objects of all regions, it votes on no drill or rollout",
 			Action:   "check whether all regions are running and reachable: federator status. Remove a region only if it is permanently lost"})

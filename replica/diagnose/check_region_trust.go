@@ -11,17 +11,14 @@ import (
 )
 
 var (
-	codeTrustWider = problem.Declare("trust-wider", problem.Warning, "Region trust can be bypassed",
-		"The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed through a region that trusts "+
-			"more regions.")
-	codeTrustRemoved = problem.Declare("trust-removed", problem.Warning, "A removed region is still trusted",
-		"The [list of trusted regions](security.md#choose-which-regions-to-trust) can be bypassed by reusing the name of a removed "+
-			"region.")
-	codeRootOpen = problem.Declare("root-open", problem.Warning, "Every region can obtain the root",
-		"The admins of any region can [reach the root's keys](security.md#who-can-reach-the-roots-keys).")
-	codeObjectUnsigned = problem.Declare("object-unsigned", problem.Warning, "Object is not signed",
-		"A region replicates an object that the writing region has not [signed](security.md#signed-objects).",
-		problem.Timeout) // a signature follows its write
+	codeTrustWider = problem.Trust.Declare("trust-wider", problem.Warning, "Region trust can be bypassed",
+		problem.See("security.md#choose-which-regions-to-trust"))
+	codeTrustRemoved = problem.Trust.Declare("trust-removed", problem.Warning, "A removed region is still trusted",
+		problem.See("security.md#choose-which-regions-to-trust"))
+	codeRootOpen = problem.Trust.Declare("root-open", problem.Warning, "Every region can obtain the root",
+		problem.See("security.md#who-can-reach-the-roots-keys"))
+	codeObjectUnsigned = problem.Trust.Declare("object-unsigned", problem.Warning, "Object is not signed",
+		problem.See("security.md#signed-objects"), problem.Follows(problem.PausedReplica)) // a signature follows its write
 )
 
 // maxNamed is how many regions or objects a message names.
@@ -46,8 +43,7 @@ func (v *View) checkRegionTrust() (out []feature.Problem) {
 	}
 	root := catalog.RootAccess{Authority: authority, Trust: v.RegionTrust[authority]}
 	if root.Trust.All && !root.Trust.Unset {
-		out = append(out, feature.Problem{Severity: warning, Code: codeRootOpen, Subject: "region " + authority,
-			Affects:  feature.OfRegion(authority),
+		out = append(out, feature.Problem{Code: codeRootOpen, Affects: feature.OfRegion(authority),
 			Expected: "only regions that the authority region names can reach the root's keys",
 			Found:    "it was set to trust all regions, including those that join later",
 			Action:   "name the regions in region " + authority + ": federator region trust set REGION..."})
@@ -65,8 +61,7 @@ func (v *View) checkRegionTrust() (out []feature.Problem) {
 			return !v.RegionTrust[region].Has(other) || !root.Admits(region, other)
 		})
 		if reliedOn(region) && len(trustedOnlyThere) > 0 {
-			out = append(out, feature.Problem{Severity: warning, Code: codeTrustWider, Subject: "region " + region,
-				Affects:  feature.OfRegion(region),
+			out = append(out, feature.Problem{Code: codeTrustWider, Affects: feature.OfRegion(region),
 				Expected: "it trusts only regions that " + v.Self.Region + " also trusts",
 				Found:    "it trusts " + brief.List(trustedOnlyThere, maxNamed) + ", from where replicas can be added to it",
 				Action:   "set a shorter list in region " + region + ": federator region trust set REGION..."})
@@ -74,8 +69,7 @@ func (v *View) checkRegionTrust() (out []feature.Problem) {
 	}
 	removed := slices.DeleteFunc(slices.Clone(trustedHere.Regions), func(region string) bool { return slices.Contains(v.KnownRegions, region) })
 	if len(removed) > 0 {
-		out = append(out, feature.Problem{Severity: warning, Code: codeTrustRemoved, Subject: "region " + v.Self.Region,
-			Affects:  feature.OfRegion(v.Self.Region),
+		out = append(out, feature.Problem{Code: codeTrustRemoved, Affects: feature.OfRegion(v.Self.Region),
 			Expected: "the list of trusted regions contains only members",
 			Found:    "it would trust any new region that joins as " + brief.List(removed, maxNamed),
 			Action:   "in this region, set the list without the removed regions: federator region trust set REGION..."})
@@ -90,8 +84,7 @@ func (v *View) checkSignatures() (out []feature.Problem) {
 		unsignedByHolder[c.Holder] = append(unsignedByHolder[c.Holder], c.ObjectKey.String()+" of "+c.Version.Region)
 	}
 	for holder, names := range unsignedByHolder {
-		out = append(out, feature.Problem{Severity: warning, Code: codeObjectUnsigned, Subject: "region " + holder,
-			Affects:  feature.OfRegion(holder),
+		out = append(out, feature.Problem{Code: codeObjectUnsigned, Affects: feature.OfRegion(holder),
 			Expected: "it replicates only objects that their regions have signed",
 			Found:    "these objects are not signed, and are ignored here: " + brief.List(names, maxNamed),
 			Action:   "run the check again: a signature arrives about a second after its write, and forged copies disappear after a taint. If the problem persists, write the object again. If none of your operators wrote it, check whether " + holder + " was compromised"})

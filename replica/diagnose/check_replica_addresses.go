@@ -10,12 +10,10 @@ import (
 )
 
 var (
-	codeAddressUnreached = problem.Declare("address-unreached", problem.Warning, "Replica's address is unreachable",
-		"Another replica of the region cannot reach this address, because of a firewall, or because the address is wrong.",
-		problem.Timeout)
-	codeUDPBlocked = problem.Declare("udp-blocked", problem.Warning, "UDP between replicas is blocked",
-		"A firewall blocks UDP between replicas.",
-		problem.Timeout)
+	codeAddressUnreached = problem.Networks.Declare("address-unreached", problem.Warning, "Replica's address is unreachable",
+		problem.Follows(problem.PausedReplica))
+	codeUDPBlocked = problem.Networks.Declare("udp-blocked", problem.Warning, "UDP between replicas is blocked",
+		problem.Follows(problem.PausedReplica))
 )
 
 // Unreached records that one replica could not reach another replica of its region at an address.
@@ -31,12 +29,11 @@ func (u Unreached) String() string {
 }
 
 // checkReplicaAddresses reports replicas of this region that are unreachable at their advertised addresses.
-func (v *View) checkReplicaAddresses() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkReplicaAddresses() (out []feature.Problem) {
 	for _, u := range v.Unreached {
 		// Advice belongs in the action, which check hides if the problem has another cause.
 		found, _, _ := strings.Cut(u.Error, "; check that ")
-		out = append(out, feature.Problem{Severity: warning, Code: codeAddressUnreached, Subject: "replica " + u.Replica,
+		out = append(out, feature.Problem{Code: codeAddressUnreached, Subject: "replica " + u.Replica,
 			Expected: "replica " + u.By + " can reach it at " + u.Address, Found: found,
 			Action: "if it is running, allow TCP to its peer address and UDP to its gossip address in all firewalls; " +
 				"if these addresses are wrong, start the replica with --peer-address and --gossip-address"})
@@ -70,7 +67,7 @@ func (v *View) checkUDP() []feature.Problem {
 	}
 	var out []feature.Problem
 	report := func(from, to string) {
-		out = append(out, feature.Problem{Severity: warning, Code: codeUDPBlocked, Subject: v.replicaSubject(),
+		out = append(out, feature.Problem{Code: codeUDPBlocked, Subject: v.replicaSubject(),
 			Expected: "UDP reaches the gossip addresses of all replicas",
 			Found:    fmt.Sprintf("UDP from %s to %s does not arrive; TCP does, and is used for health and membership meanwhile", from, to),
 			Action:   "allow UDP in both directions in all firewalls; no data is lost, and no recovery is needed. If a replica's address is wrong, start it with --gossip-address"})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/signals/health"
 )
 
 func failedReports() []Report {
@@ -24,7 +25,7 @@ func failedReports() []Report {
 
 // A replica that sends no report is a problem itself.
 func TestExamineReportsUncheckedReplicas(t *testing.T) {
-	result := healthyView().Examine(failedReports()).Check
+	result := healthyView().Examine(t.Context(), failedReports()).Check
 	want := []finding{
 		{Severity: "warning", Code: "replica-unchecked", Subject: "replica us-west-1"},
 		{Severity: "warning", Code: "replica-unchecked", Subject: "replica us-west-2"},
@@ -77,7 +78,7 @@ func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	v := healthyView()
 	long := strings.Repeat("é", 1<<20)
 	v.xds().XDS = &pb.XDSServer{}
-	for i := range maxPerCode {
+	for i := range health.MaxPerCode {
 		v.xds().XDS.Clients = append(v.xds().XDS.Clients, &pb.XDSClient{
 			Id:            fmt.Sprint(i, long),
 			Subscriptions: []*pb.XDSSubscription{{Refused: []string{"x"}, Reason: long[:1<<14], Unknown: []string{long[:1<<14]}}},
@@ -85,7 +86,7 @@ func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	}
 
 	// The replica us-west-1 receives these problems in the report of another replica.
-	result := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, v)}).Check
+	result := healthyViewOn("us-west-1").Examine(t.Context(), []Report{reportOf(t, v)}).Check
 	problems := result.GetProblems()
 	if got := problems[0].GetCode(); got != "xds-refused" {
 		t.Errorf("the first problem: got %q, want xds-refused", got)
@@ -96,40 +97,16 @@ func TestReportIsBoundedAndKeepsTheWorstProblems(t *testing.T) {
 	}
 }
 
-// Check must not claim to have examined what does not exist, such as the clocks of peers when the replica is alone.
-func TestCheckedListsOnlyExaminationsThatRan(t *testing.T) {
-	listed := func(r *pb.CheckResponse, pattern string) (names []string) {
-		return slices.DeleteFunc(slices.Clone(r.GetChecked()), func(name string) bool { return !strings.Contains(name, pattern) })
-	}
-	alone := healthyView()
-	alone.Members = []MemberView{*alone.member("us-west-0")}
-	alone.Regions = []*RegionView{alone.region("us-west")}
-	for _, pattern := range []string{
-		"Kubernetes",
-		"pods",
-		"xDS and",
-		"clocks",
-		"UDP",
-		"other regions",
-		"other replicas",
-		"streams",
-		"reachability",
-	} {
-		if got := listed(alone.Examine(nil).Check, pattern); len(got) > 0 {
-			t.Errorf("a single replica without Kubernetes and xDS lists %q", got)
+// The other replicas report only a summary of most of these problems, and have them all the same.
+func TestExamineMergesTheSummariesOfOtherReplicas(t *testing.T) {
+	region := []*View{healthyView(), healthyViewOn("us-west-1")}
+	for _, v := range region {
+		for i := range 100 {
+			v.Services = append(v.Services, serviceOf(fmt.Sprint("s", i), catalog.Unhealthy))
 		}
 	}
-
-	// Only us-west-1 has Kubernetes and xDS. us-west-0 lists these examinations too, with the name of that replica.
-	const checksImports = "imports of the Kubernetes cluster"
-	inPod := healthyViewOn("us-west-1")
-	inPod.Imports = &Imports{Writer: true}
-	inPod.xds().XDS = &pb.XDSServer{Address: "10.0.0.1:7444"}
-	results := checkOnEach(t, healthyView(), inPod)
-	for i, want := range []string{checksImports + " (on replica us-west-1)", checksImports} {
-		if !slices.Contains(results[i].GetChecked(), want) || len(listed(results[i], "xDS and")) != 1 ||
-			len(listed(results[i], "clocks")) != 1 {
-			t.Errorf("expected %q, xDS and clocks, found %q", want, results[i].GetChecked())
-		}
+	problems := checkOnEach(t, region...)[0].GetProblems()
+	if last := problems[len(problems)-1]; len(problems) != health.MaxPerCode+1 || last.GetSubject() != "80 more" || last.GetReplicas() != nil {
+		t.Errorf("expected one summary that all replicas have seen, found %d problems, and last %v", len(problems), last)
 	}
 }

@@ -32,10 +32,9 @@ func withRollout(b canary.Ballot) func(*View) {
 
 var _ = registerCases(
 	problemCase{
-		name:     "a rollout waits for its interval",
-		setup:    withRollout(canary.Ballot{Hold: canary.Hold{Code: canary.HoldInterval, Since: noon.Add(-time.Hour)}}),
-		want:     []finding{{Severity: "info", Code: "rollout-running", Subject: "rollout r1"}},
-		wantText: "federator rollout status r1",
+		name:       "a rollout waits for its interval",
+		setup:      withRollout(canary.Ballot{Hold: canary.Hold{Code: canary.HoldInterval, Since: noon.Add(-time.Hour)}}),
+		wantStatus: "federator rollout status r1",
 	},
 	problemCase{
 		name: "a rollout gets no reports from clients",
@@ -50,8 +49,7 @@ var _ = registerCases(
 		setup: withRollout(canary.Ballot{
 			Abort: &canary.Abort{State: canary.RolledBack, Region: "west", Reason: "too many errors", At: noon},
 		}),
-		want:     []finding{{Severity: "info", Code: "rollout-rolled-back", Subject: "rollout r1"}},
-		wantText: "too many errors",
+		wantStatus: "federator rollout report r1",
 	},
 	problemCase{
 		name: "the active backend is not exported",

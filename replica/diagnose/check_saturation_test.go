@@ -10,9 +10,7 @@ import (
 func withStrain(kind signals.Kind, s loadreport.Strain) func(*View) {
 	return func(v *View) {
 		s.Destination = loadreport.Destination{Kind: kind, Service: v.Services[0].Name}
-		v.Features = append(v.Features, loadreport.SaturationSnapshot{
-			Strains: func() []loadreport.Strain { return []loadreport.Strain{s} },
-		})
+		v.Features = append(v.Features, loadreport.Strains{s})
 	}
 }
 

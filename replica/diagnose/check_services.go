@@ -15,27 +15,20 @@ import (
 )
 
 var (
-	codeDNSOff        = problem.Declare("dns-off", problem.Info, "DNS is off", "A replica does not serve DNS.")
-	codeUnownedHealth = problem.Declare("unowned-health", problem.Warning, "Endpoints are not health-checked",
-		"No replica of a cluster is running, so its endpoints are not checked.",
-		problem.Timeout, problem.OfPlace)
-	codeServiceConflict = problem.Declare("service-conflict", problem.Warning, "Exports of a service conflict",
-		"Clusters export a service with different properties.")
-	codeNoEndpoints = problem.Declare("no-endpoints", problem.Info, "Service has no endpoints",
-		"A cluster exports a service without endpoints, as after a scale to zero.")
-	codeHealthUnknown = problem.Declare("health-unknown", problem.Warning, "Endpoint health is unknown",
-		"None of a service's endpoints has a result 20 s after its first health check was due.",
-		problem.OfEndpoints)
-	codeNoHealthyEndpoint = problem.Declare("no-healthy-endpoint", problem.Error|problem.Info, "No endpoint is healthy",
-		"A service has no healthy endpoint in any region.",
-		problem.HurtsAsError, problem.OfEndpoints, problem.ServerFault)
-	codeNoHealthyEndpointInRegion = problem.Declare("no-healthy-endpoint-in-region", problem.Warning, "No endpoint in a region is healthy",
-		"All endpoints of a service in one region are unhealthy.")
+	codeUnownedHealth = problem.Services.Declare("unowned-health", problem.Warning, "Endpoints are not health-checked",
+		problem.Follows(problem.PausedReplica, problem.LostRegion))
+	codeServiceConflict = problem.Services.Declare("service-conflict", problem.Warning, "Exports of a service conflict")
+	codeNoEndpoints     = problem.Services.Declare("no-endpoints", problem.Info, "Service has no endpoints")
+	codeHealthUnknown   = problem.Services.Declare("health-unknown", problem.Warning, "Endpoint health is unknown",
+		problem.Follows(problem.LostEndpoints))
+	codeNoHealthyEndpoint = problem.Services.Declare("no-healthy-endpoint", problem.Error|problem.Info, "No endpoint is healthy",
+		problem.Has(problem.HurtsAsError), problem.Follows(problem.LostEndpoints, problem.FlappingEndpoint))
+	codeNoHealthyEndpointInRegion = problem.Services.Declare("no-healthy-endpoint-in-region", problem.Warning,
+		"No endpoint in a region is healthy", problem.Follows(problem.FlappingEndpoint))
 )
 
 // checkSources reports sources that cannot be read, and clusters in which no replica runs health checks.
-func (v *View) checkSources() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkSources() (out []feature.Problem) {
 	for _, c := range v.Clusters {
 		if r := v.region(c.Region); r != nil && r.removed() {
 			continue
@@ -46,14 +39,14 @@ func (v *View) checkSources() []feature.Problem {
 			if c.services+c.refused > 0 { // the cluster has published services, even if export rules refuse them
 				found += "; the last valid state stays published, marked stale"
 			}
-			out = append(out, feature.Problem{Severity: severe, Code: codeSource, Subject: subject,
+			out = append(out, feature.Problem{Code: codeSource, Subject: subject,
 				Expected: "a source that can be read", Found: found,
 				Action: "fix the services file, or the connection to the Kubernetes API server; " +
 					"the source is read again automatically",
 				Since: c.StaleSince, Affects: feature.OfCluster(c.Name)})
 		}
 		if c.HealthOwner == "" && c.endpoints > 0 {
-			out = append(out, feature.Problem{Severity: warning, Code: codeUnownedHealth, Subject: subject,
+			out = append(out, feature.Problem{Code: codeUnownedHealth, Subject: subject,
 				Affects:  feature.OfCluster(c.Name),
 				Expected: "a replica that checks its endpoints",
 				Found:    "no replica of the cluster is running", Action: "start a replica of this cluster, or join one with --cluster " + c.Name})
@@ -62,15 +55,13 @@ func (v *View) checkSources() []feature.Problem {
 	return out
 }
 
-func (v *View) checkServices() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkServices() (out []feature.Problem) {
 	var unknown []*catalog.Service     // those without any health check result yet
 	var stranded []catalog.ServiceName // those that are down only because their regions are unreachable
 	checkErrors := sync.OnceValue(func() map[catalog.SetKey]string { return checkErrorsOf(v.Features) })
 	for _, s := range v.Services {
 		for _, conflict := range s.Conflicts {
-			out = append(out, feature.Problem{Severity: warning, Code: codeServiceConflict, Subject: "service " + s.Name.String(),
-				Affects:  feature.OfService(s.Name),
+			out = append(out, feature.Problem{Code: codeServiceConflict, Affects: feature.OfService(s.Name),
 				Expected: "the same properties in every cluster",
 				Found:    conflict.Message,
 				Action:   "export the service with the same properties in every cluster; until then the oldest export takes precedence (KEP-1645)"})
@@ -98,8 +89,7 @@ func (v *View) checkServices() []feature.Problem {
 		for _, b := range s.Backends {
 			total += len(b.Health)
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: codeHealthUnknown, Subject: "service " + s.Name.String(),
-			Affects:  feature.OfService(s.Name),
+		out = append(out, feature.Problem{Code: codeHealthUnknown, Affects: feature.OfService(s.Name),
 			Expected: "health check results for its endpoints",
 			Found:    fmt.Sprintf("none of %d endpoints has a result yet", total),
 			Action:   "make sure that a replica of the service's cluster is running: federator members"})
@@ -161,7 +151,7 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 			counts[h]++
 		}
 		if len(b.Health)+len(b.Withheld) == 0 {
-			out = append(out, feature.Problem{Severity: info, Code: codeNoEndpoints,
+			out = append(out, feature.Problem{Code: codeNoEndpoints,
 				Subject:  "service " + s.Name.String() + " in cluster " + b.Set.Cluster,
 				Affects:  feature.OfService(s.Name),
 				Expected: "at least one endpoint", Found: "the service is exported without any endpoints",
@@ -177,8 +167,7 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 	case counts[catalog.Unknown]+counts[catalog.Draining] == total:
 		return out, unproven == nil
 	default:
-		out = append(out, feature.Problem{Severity: severe, Code: codeNoHealthyEndpoint, Subject: "service " + s.Name.String(),
-			Affects:  feature.OfService(s.Name),
+		out = append(out, feature.Problem{Code: codeNoHealthyEndpoint, Affects: feature.OfService(s.Name),
 			Expected: "a healthy endpoint in at least one region",
 			Found:    fmt.Sprintf("none of %d endpoints is healthy; %s%s", total, lastResortOf(s), v.whyUnhealthy(s, "", checkErrors())),
 			Action:   "check the service and its health check: federator endpoints " + s.Name.String()})
@@ -219,8 +208,7 @@ func unavailableRegions(s *catalog.Service) []string {
 }
 
 // checkUnavailableRegions reports the reachable regions in which a service has no available endpoint.
-func (v *View) checkUnavailableRegions(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkUnavailableRegions(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) (out []feature.Problem) {
 	for _, region := range slices.DeleteFunc(unavailableRegions(s), v.isUnreachable) {
 		total := 0
 		for _, b := range s.Backends {
@@ -230,7 +218,7 @@ func (v *View) checkUnavailableRegions(s *catalog.Service, checkErrors func() ma
 				}
 			}
 		}
-		out = append(out, feature.Problem{Severity: warning, Code: codeNoHealthyEndpointInRegion, Subject: "service " + s.Name.String() + " in region " + region,
+		out = append(out, feature.Problem{Code: codeNoHealthyEndpointInRegion, Subject: "service " + s.Name.String() + " in region " + region,
 			Affects:  feature.OfService(s.Name),
 			Expected: "a healthy endpoint in that region",
 			Found: fmt.Sprintf("none of %d endpoints is healthy; the region's clients are sent to other regions%s",
@@ -238,13 +226,4 @@ func (v *View) checkUnavailableRegions(s *catalog.Service, checkErrors func() ma
 			Action: fmt.Sprintf("see which endpoints fail: federator endpoints %s --region %s", s.Name, region)})
 	}
 	return out
-}
-
-func (v *View) checkDNS() []feature.Problem {
-	if v.DNS {
-		return nil
-	}
-	return []feature.Problem{{Severity: info, Code: codeDNSOff, Subject: v.replicaSubject(),
-		Expected: "the replica serves DNS", Found: "no DNS address is configured",
-		Action: "ignore this if it is intended; otherwise pass --dns HOST:PORT to the agent"}}
 }

@@ -9,11 +9,10 @@ import (
 )
 
 var (
-	codeSource = problem.Declare("source", problem.Error, "Source of services cannot be read",
-		"[A source cannot be read](../operate/recover-source.md#a-source-cannot-be-read).")
-	codeServicesFileDiffers = problem.Declare("services-file-differs", problem.Warning, "Services file differs between replicas",
-		"A replica's [services file is missing or differs](../operate/recover-source.md#the-services-files-of-a-cluster-differ) from what its "+
-			"cluster has published.")
+	codeSource = problem.Services.Declare("source", problem.Error, "Source of services cannot be read",
+		problem.See("../operate/recover-source.md#a-source-cannot-be-read"))
+	codeServicesFileDiffers = problem.Services.Declare("services-file-differs", problem.Warning, "Services file differs between replicas",
+		problem.See("../operate/recover-source.md#the-services-files-of-a-cluster-differ"))
 )
 
 // checkLocalSources reports this replica's sources that are broken or differ from what is published. Only one replica of a
@@ -25,13 +24,13 @@ func (v *View) checkLocalSources() (out []feature.Problem) {
 			subject = "Kubernetes exports as read by " + v.replicaSubject()
 		}
 		if s.Fault != "" {
-			out = append(out, feature.Problem{Severity: severe, Code: codeSource, Subject: subject,
+			out = append(out, feature.Problem{Code: codeSource, Subject: subject,
 				Affects:  feature.OfCluster(v.Self.Cluster),
 				Expected: "a source that can be read", Found: s.Fault, Since: s.Since,
 				Action: "fix the services file on this replica, or its access to the Kubernetes API server; until then it cannot publish changes for cluster " + v.Self.Cluster})
 			continue
 		}
-		p := feature.Problem{Severity: warning, Code: codeServicesFileDiffers, Subject: subject,
+		p := feature.Problem{Code: codeServicesFileDiffers, Subject: subject,
 			Affects:  feature.OfCluster(v.Self.Cluster),
 			Expected: "the same services file on every replica of cluster " + v.Self.Cluster}
 		if s.Missing {

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/signals/health"
 )
 
 // While a region is unreachable, the health of its endpoints comes from this replica's own probes. A network partition
@@ -25,7 +26,7 @@ func (v *View) isUnreachable(region string) bool {
 
 // splitProblem reports several unreachable regions as one split of the network. It has the code of the worst state.
 func (v *View) splitProblem(regions []*RegionView) feature.Problem {
-	p := feature.Problem{Severity: warning, Code: codeRegionSilent, Expected: "their replicas answer heartbeats",
+	p := feature.Problem{Code: codeRegionSilent, Expected: "their replicas answer heartbeats",
 		Action: "the network is probably split: check UDP to their gossip ports and TCP to their peer ports; " +
 			"see when they last answered: federator members. The regions may still be running, so do not remove them or take over" +
 			v.locateAuthorityAdvice(regions)}
@@ -89,14 +90,14 @@ func partitionProblem(p feature.Problem, services []catalog.ServiceName) []featu
 		p.Subject = fmt.Sprintf("%d services", len(names))
 		p.Found = strings.Join(brief.Most(names, 5), ", ") + ": " + p.Found
 	}
-	p.Affects = feature.OfService(services[:min(len(services), maxCombined)]...)
+	p.Affects = feature.OfService(services[:min(len(services), health.MaxCombined)]...)
 	p.Action = "restore the connection to the unreachable regions; see the endpoints: federator endpoints " + names[0]
 	return []feature.Problem{p}
 }
 
 // strandedServices reports the services whose only endpoints are in unreachable regions, and do not answer.
 func strandedServices(services []catalog.ServiceName) []feature.Problem {
-	return partitionProblem(feature.Problem{Severity: severe, Code: codeNoHealthyEndpoint, Expected: "a healthy endpoint in at least one region",
+	return partitionProblem(feature.Problem{Code: codeNoHealthyEndpoint, Expected: "a healthy endpoint in at least one region",
 		Found: "all endpoints are in unreachable regions, and none is known to work from here; they may be healthy in their own regions",
 	}, services)
 }

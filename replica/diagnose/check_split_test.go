@@ -48,8 +48,8 @@ var _ = registerCases(
 			}
 		},
 		want: []finding{
-			{Severity: "error", Code: "no-healthy-endpoint", Subject: "3 services"},
 			{Severity: "error", Code: "region-out", Subject: "region eu-central"},
+			{Severity: "error", Code: "no-healthy-endpoint", Subject: "3 services"},
 		},
 		wantText: "they may be healthy in their own regions",
 	},
@@ -74,8 +74,8 @@ var _ = registerCases(
 			}
 		},
 		want: []finding{
-			{Severity: "warning", Code: "service-in-panic", Subject: "3 services"},
 			{Severity: "error", Code: "region-control-plane-lost", Subject: "region eu-central"},
+			{Severity: "warning", Code: "service-in-panic", Subject: "3 services"},
 		},
 		wantText: "shop/cart",
 	},

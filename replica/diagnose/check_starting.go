@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/signals/health"
 	"github.com/federator/federator/telemetry/endpointhistory"
 	"github.com/federator/federator/telemetry/lookups"
@@ -41,29 +42,21 @@ func (v *View) startingServices() map[catalog.ServiceName]bool {
 }
 
 // downgradeStarting lowers the errors about starting services to the severity info.
-func (v *View) downgradeStarting(problems []feature.Problem) {
+func (v *View) downgradeStarting(problems []*pb.Problem) {
 	history := v.endpointHistory()
 	starting := v.startingServices()
-	for i := range problems {
-		p := &problems[i]
-		if history == nil || p.Severity != severe || len(p.Affects.Services) != 1 {
+	for _, p := range problems {
+		if history == nil || p.GetSeverity() != severe || len(p.GetServices()) != 1 {
 			continue
 		}
-		name := p.Affects.Services[0]
-		switch p.Code.String() {
-		case "no-healthy-endpoint":
-			if !starting[name] {
-				continue
-			}
-		case "check-never-passed": // the machine has not registered the service, so it may be missing from starting
-			isStarting := !history.HasServed(name) && !v.isCalled(name) && v.Now.Sub(p.Since) < endpointhistory.StartWithin
-			if !isStarting {
-				continue
-			}
-		default:
-			continue
+		name, _ := catalog.ParseServiceName(p.GetServices()[0])
+		isStarting := p.GetCode() == codeNoHealthyEndpoint.Code && starting[name]
+		if p.GetCode() == "check-never-passed" { // the machine has not registered the service, so it may be missing from starting
+			isStarting = !history.HasServed(name) && !v.isCalled(name) && v.Now.Sub(p.GetSince().AsTime()) < endpointhistory.StartWithin
 		}
-		p.Severity = info
-		p.Expected += "; the service is new and has no known callers, so it may take 5 minutes"
+		if isStarting {
+			p.Severity = info
+			p.Expected += "; the service is new and has no known callers, so it may take 5 minutes"
+		}
 	}
 }

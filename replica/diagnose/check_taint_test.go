@@ -30,8 +30,8 @@ func waitFor(level rotation.Level, of, who string, why rotation.Why) *pb.Rotatio
 	return &pb.RotationWait{Level: string(level), Of: of, Region: "eu-central", Who: who, Why: string(why), Text: "the reason"}
 }
 
-func rotationProblems(v *View) []feature.Problem {
-	return v.rotations().Examine(v.Facts())[0].Problems
+func rotationProblems(v *View) []*pb.Problem {
+	return feature.Visible(v.rotations().Examine(v.Facts()), noon)
 }
 
 // withRemovedRegion adds a root that has certified the removed region "gone" to a setup.
@@ -151,7 +151,6 @@ func TestAdviceNamesAuthorityRegion(t *testing.T) {
 	// The arguments of waitFor are the kind of key, its region, who is awaited, and why.
 	// In every setup the authority region is asia-east, and the user is elsewhere.
 	for name, setup := range map[string]func(*View){
-		"a pause":          func(v *View) { v.rotations().CA = &pb.CAStatusResponse{AuthorityRegion: "asia-east", Paused: true} },
 		"a silent replica": withWaitingRotation(waitFor(rotation.JWT, "us-west", "replica b", rotation.Silent)),
 		"the gossip key":   withWaitingRotation(waitFor(rotation.Gossip, ofFederation, wholeRegion, rotation.Silent)),
 		"an upstream CA":   withWaitingRotation(waitFor(rotation.Root, ofFederation, wholeRegion, rotation.Unsigned)),
@@ -182,7 +181,7 @@ func TestFindingsExplainWhatATaintMeansForWorkloads(t *testing.T) {
 	v.rotations().CA.Progress.Affected = []*pb.RotationWait{waitFor("", "", "workloads", rotation.UnderTaint)}
 	actions := map[string]string{}
 	for _, p := range rotationProblems(v) {
-		actions[p.Code.String()] = p.Action
+		actions[p.Code] = p.Action
 	}
 	for code, phrases := range map[string][]string{
 		"taint-waits":    {staysListed, skipWorkloads},

@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/replication"
+	"github.com/federator/federator/signals/health"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -133,6 +134,8 @@ type problemCase struct {
 	want []finding
 	// wantText must occur in the problems' texts: their Expected, Found and Action, on one line each.
 	wantText string
+	// wantStatus must occur in the answer of status, for what only informs.
+	wantStatus string
 }
 
 // finding identifies a reported problem.
@@ -172,6 +175,9 @@ func (c problemCase) run(t *testing.T) {
 	}
 	if all := strings.Join(texts, "\n"); !strings.Contains(all, c.wantText) {
 		t.Errorf("expected the words %q in:\n%s", c.wantText, all)
+	}
+	if c.wantStatus != "" && !strings.Contains(v.Status().String(), c.wantStatus) {
+		t.Errorf("expected the words %q in:\n%s", c.wantStatus, v.Status())
 	}
 }
 
@@ -448,10 +454,9 @@ func clockCases() []problemCase {
 		},
 		wantText: "set the clock of this replica (us-west-0)",
 	}, {
-		name:     "builds differ",
-		setup:    func(v *View) { v.member("eu-central-0").Build = "v2" },
-		want:     []finding{{Severity: "info", Code: "mixed-builds", Subject: "the federation"}},
-		wantText: "v2 on eu-central/eu-central-0",
+		name:       "builds differ",
+		setup:      func(v *View) { v.member("eu-central-0").Build = "v2" },
+		wantStatus: "v2 on eu-central/eu-central-0",
 	}, {
 		name:  "the replicas do not support the region's protocol",
 		setup: func(v *View) { v.About.Protocol = state.Protocol + 1 },
@@ -477,13 +482,11 @@ func clockCases() []problemCase {
 				v.member(name).MinProtocol = 0
 			}
 		},
-		want:     []finding{{Severity: "info", Code: "protocol-old", Subject: "replica us-west-1"}},
-		wantText: "cannot use newer features",
+		wantStatus: "cannot use newer features",
 	}, {
-		name:     "DNS is off",
-		setup:    func(v *View) { v.DNS = false },
-		want:     []finding{{Severity: "info", Code: "dns-off", Subject: "replica us-west-0"}},
-		wantText: "--dns HOST:PORT",
+		name:       "DNS is off",
+		setup:      func(v *View) { v.DNS = false },
+		wantStatus: "--dns HOST:PORT",
 	}}
 }
 
@@ -491,12 +494,12 @@ func identityCases() []problemCase {
 	return []problemCase{{
 		name:     "there is no certificate",
 		setup:    func(v *View) { v.certificates().Renewal = identity.RenewerState{} },
-		want:     []finding{{Severity: "error", Code: "certificate-missing", Subject: "certificate of us-west-0"}},
+		want:     []finding{{Severity: "error", Code: "certificate-expiring", Subject: "certificate of us-west-0"}},
 		wantText: "none",
 	}, {
 		name:     "the certificate expired",
 		setup:    func(v *View) { v.certificates().Renewal.NotAfter = noon.Add(-time.Hour) },
-		want:     []finding{{Severity: "error", Code: "certificate-expired", Subject: "certificate of us-west-0"}},
+		want:     []finding{{Severity: "error", Code: "certificate-expiring", Subject: "certificate of us-west-0"}},
 		wantText: "1h0m0s ago",
 	}, {
 		name: "the certificate is about to expire",
@@ -514,7 +517,7 @@ func identityCases() []problemCase {
 			v.certificates().Renewal.Failures = 2
 			v.certificates().Renewal.LastError = errors.New("refused")
 		},
-		want:     []finding{{Severity: "warning", Code: "renewal-failing", Subject: "certificate of us-west-0"}},
+		want:     []finding{{Severity: "warning", Code: "certificate-expiring", Subject: "certificate of us-west-0"}},
 		wantText: "refused",
 	}, {
 		name:  "the intermediate expires soon",
@@ -792,10 +795,9 @@ func writeCases() []problemCase {
 		want:     []finding{{Severity: "warning", Code: "policy-region", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
 		wantText: "mars",
 	}, {
-		name:     "a region is evacuated",
-		setup:    func(v *View) { evacuate(v, "eu-central") },
-		want:     []finding{{Severity: "info", Code: "evacuated", Subject: "region eu-central"}},
-		wantText: "for another 1h0m0s by ada",
+		name:       "a region is evacuated",
+		setup:      func(v *View) { evacuate(v, "eu-central") },
+		wantStatus: `actor:"ada"`,
 	}, {
 		name: "an evacuation ends soon",
 		setup: func(v *View) {
@@ -805,7 +807,6 @@ func writeCases() []problemCase {
 		},
 		want: []finding{
 			{Severity: "warning", Code: "evacuation-ending", Subject: "region eu-central"},
-			{Severity: "info", Code: "evacuated", Subject: "region eu-central"},
 		},
 		wantText: "begins to return in 5m0s",
 	}, {
@@ -813,7 +814,6 @@ func writeCases() []problemCase {
 		setup: func(v *View) { evacuate(v, "mars") },
 		want: []finding{
 			{Severity: "warning", Code: "evacuation-ignored", Subject: "region mars"},
-			{Severity: "info", Code: "evacuated", Subject: "region mars"},
 		},
 		wantText: "there is no region mars",
 	}, {
@@ -821,7 +821,6 @@ func writeCases() []problemCase {
 		setup: func(v *View) { evacuate(v, "us-west") },
 		want: []finding{
 			{Severity: "warning", Code: "evacuation-ignored", Subject: "region us-west"},
-			{Severity: "info", Code: "evacuated", Subject: "region us-west"},
 		},
 		wantText: "shop/checkout",
 	}, {
@@ -910,22 +909,22 @@ func TestOnlyAMemberAdvisesLocatingARestoredRegion(t *testing.T) {
 	}
 }
 
-// Of 100 equal problems, 20 (maxPerCode) are listed. Two lines follow: one for the other 80, and the unrelated dns-off.
+// Of 100 equal problems, 20 (health.MaxPerCode) are listed. Two lines follow: one for the other 80, and an unrelated one.
 func TestCheckLimitsProblemsPerCode(t *testing.T) {
 	v := healthyView()
 	for i := range 100 {
 		v.Services = append(v.Services, serviceOf(fmt.Sprintf("s%d", i), catalog.Unhealthy))
 	}
-	v.DNS = false
+	v.Services[0].Conflicts = []catalog.Conflict{{Message: "ports differ"}}
 	found := v.check().GetProblems()
-	if len(found) != maxPerCode+2 {
-		t.Fatalf("expected %d problems, found %d: %v", maxPerCode+2, len(found), found)
+	if len(found) != health.MaxPerCode+2 {
+		t.Fatalf("expected %d problems, found %d: %v", health.MaxPerCode+2, len(found), found)
 	}
-	if summary := found[maxPerCode]; summary.GetSubject() != "80 more" {
+	if summary := found[health.MaxPerCode]; summary.GetSubject() != "80 more" {
 		t.Errorf("expected a summary of 80 more problems, found %v", summary)
 	}
-	if last := found[maxPerCode+1]; last.GetCode() != "dns-off" {
-		t.Errorf("expected dns-off as the last problem, found %v", last)
+	if last := found[health.MaxPerCode+1]; last.GetCode() != "service-conflict" {
+		t.Errorf("expected service-conflict as the last problem, found %v", last)
 	}
 }
 

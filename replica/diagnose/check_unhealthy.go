@@ -13,10 +13,10 @@ import (
 
 var (
 	// The severity is usually info, so that check still exits with 0: endpoints are routinely unhealthy while their pods start.
-	codeEndpointUnhealthy = problem.Declare("endpoint-unhealthy", problem.Warning|problem.Info, "Some endpoints are not healthy",
-		"Some endpoints of a service are unhealthy or degraded. It is a warning if fewer than half serve.")
-	codeEndpointUnproven = problem.Declare("endpoint-unproven", problem.Warning|problem.Info, "Listed endpoints do not answer",
-		"No replica reaches an endpoint that has no [health check](objects.md#health-checks).")
+	codeEndpointUnhealthy = problem.Services.Declare("endpoint-unhealthy", problem.Warning|problem.Info, "Some endpoints are not healthy",
+		problem.Follows(problem.FlappingEndpoint))
+	codeEndpointUnproven = problem.Services.Declare("endpoint-unproven", problem.Warning|problem.Info, "Listed endpoints do not answer",
+		problem.See("objects.md#health-checks"))
 )
 
 // unprovenEndpoints names the listed endpoints that may be dead, or behind a firewall.
@@ -38,7 +38,6 @@ func unprovenEndpoints(s *catalog.Service) []feature.Problem {
 	return []feature.Problem{{
 		Severity: severity,
 		Code:     codeEndpointUnproven,
-		Subject:  "service " + s.Name.String(),
 		Affects:  feature.OfService(s.Name),
 		Expected: "listed endpoints that answer the replicas",
 		Found: "no replica reaches " + brief.List(unproven, feature.MaxListed) +
@@ -93,7 +92,6 @@ func (v *View) unhealthyEndpoints(s *catalog.Service, checkErrors func() map[cat
 	return []feature.Problem{{
 		Severity: severity,
 		Code:     codeEndpointUnhealthy,
-		Subject:  "service " + s.Name.String(),
 		Affects:  feature.OfService(s.Name),
 		Expected: "all its endpoints are healthy",
 		Found:    found,

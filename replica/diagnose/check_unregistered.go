@@ -7,9 +7,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeRegionUnregistered = problem.Declare("region-unregistered", problem.Error|problem.Warning, "Authority does not know a region",
-	"The authority region was [restored](../operate/backup.md#restore-a-region) from a backup that is older than this region, or [has "+
-		"taken over](../operate/authority.md#a-takeover-during-a-partition) without learning of it.")
+var codeRegionUnregistered = problem.Regions.Declare("region-unregistered", problem.Error|problem.Warning,
+	"Authority does not know a region", problem.See("../operate/backup.md#restore-a-region"))
 
 // checkUnregistered reports regions that the authority region's registry lacks after a restore or a takeover. The authority
 // region notices them because they still report to it. Other regions notice them because the trust list has their CA.
@@ -29,7 +28,6 @@ func (v *View) checkUnregistered() (out []feature.Problem) {
 			out = append(out, feature.Problem{
 				Severity: warning,
 				Code:     codeRegionUnregistered,
-				Subject:  "region " + r.Name,
 				Affects:  feature.OfRegion(r.Name),
 				Expected: "the authority region has it in its registry",
 				Found:    "it joined through a former authority region, and the current one has not repeated that",
@@ -41,8 +39,7 @@ func (v *View) checkUnregistered() (out []feature.Problem) {
 	slices.Sort(lostInRestore)
 	for _, region := range slices.Compact(lostInRestore) {
 		out = append(out, feature.Problem{
-			Severity: severe, Code: codeRegionUnregistered, Subject: "region " + region,
-			Affects:  feature.OfRegion(region),
+			Code: codeRegionUnregistered, Affects: feature.OfRegion(region),
 			Expected: "the authority region has it in its registry",
 			Found:    "the authority region was restored from a backup that is older than this region, so it has none of its services",
 			Action: "check that the two regions reach each other's peer ports; the region is then registered again within a minute. " +

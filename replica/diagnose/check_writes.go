@@ -20,17 +20,13 @@ import (
 )
 
 var (
-	codeWriteRefused = problem.Declare("write-refused", problem.Error, "Another region's write was rejected",
-		"This region rejects an object from another region, usually because [clocks are wrong](../operate/recover-replica.md#clocks-are-wrong).")
-	codeWriteAfterDeletion = problem.Declare("write-after-deletion", problem.Warning, "A deleted operator has written an object",
-		"An operator wrote an object in a region that did not know of the operator's deletion, such as one [from a "+
-			"copy](../operate/recover-replica.md#a-data-directory-from-a-copy).")
-	codeWriteAhead = problem.Declare("write-ahead", problem.Warning, "An end is dated by a wrong clock",
-		"An evacuation or a maintenance was written under [a clock that was ahead](../operate/recover-replica.md#clocks-are-wrong), and may end late.")
+	codeWriteRefused = problem.Regions.Declare("write-refused", problem.Error, "Another region's write was rejected",
+		problem.See("../operate/recover-replica.md#clocks-are-wrong"))
+	codeWriteAfterDeletion = problem.Regions.Declare("write-after-deletion", problem.Warning, "A deleted operator has written an object",
+		problem.See("../operate/recover-replica.md#a-data-directory-from-a-copy"), problem.EndsAfter(brief.Day))
+	codeWriteAhead = problem.Regions.Declare("write-ahead", problem.Warning, "Evacuation or maintenance is dated by a wrong clock",
+		problem.See("../operate/recover-replica.md#clocks-are-wrong"))
 )
-
-// warnOfLostWritesFor is how long a lost write is reported as a warning. After that it is only information.
-const warnOfLostWritesFor = 24 * time.Hour
 
 // recordsLostWrite reports whether package lostwrites already reports a lost write of the object, so that checkWrites need not.
 func (v *View) recordsLostWrite(key catalog.ObjectKey) bool {
@@ -40,8 +36,7 @@ func (v *View) recordsLostWrite(key catalog.ObjectKey) bool {
 	})
 }
 
-func (v *View) checkWrites() []feature.Problem {
-	var out []feature.Problem
+func (v *View) checkWrites() (out []feature.Problem) {
 	for key, lost := range v.Conflicts {
 		if key.Kind == catalog.KindDistances { // the leader measures and writes them again
 			continue
@@ -50,25 +45,20 @@ func (v *View) checkWrites() []feature.Problem {
 			if o.Object.Version.Region == v.Self.Region && v.recordsLostWrite(key) {
 				continue
 			}
+			isDeleted := func(o *catalog.Object) bool { return o.ObjectKey == key && o.Deleted }
+			if v.Now.Sub(o.At) >= lostwrites.Code.InformsAfter && slices.ContainsFunc(v.Objects, isDeleted) {
+				continue // its history stays with its tombstone
+			}
 			what := "version"
 			if o.Object.Deleted {
 				what = "deletion"
 			}
-			p := feature.Problem{Severity: info, Code: lostwrites.Code, Subject: key.String(),
-				Expected: "only one region writes an object at a time",
-				Found: fmt.Sprintf("the %s written in region %s by %s was overwritten by a concurrent write",
-					what, o.Object.Version.Region, o.Object.Actor),
-				Action: "check whether the current version is the one you want, and apply or delete the object again if it is not", Since: o.At}
-			if v.Now.Sub(o.At) < warnOfLostWritesFor {
-				p.Severity = warning
-			} else if slices.ContainsFunc(v.Objects, func(o *catalog.Object) bool { return o.ObjectKey == key && o.Deleted }) {
-				continue // its history stays with its tombstone
-			}
-			out = append(out, p)
+			found := fmt.Sprintf("the %s written in region %s by %s was overwritten by a concurrent write", what, o.Object.Version.Region, o.Object.Actor)
+			out = append(out, lostwrites.Loss{Object: key.String(), Description: found, At: o.At}.Problem())
 		}
 	}
 	for _, o := range v.Refused {
-		p := feature.Problem{Severity: severe, Code: codeWriteRefused, Subject: o.String(),
+		p := feature.Problem{Code: codeWriteRefused, Subject: o.String(),
 			Affects:  feature.OfRegion(o.Region),
 			Expected: "a version that this region accepts", Found: "region " + o.Region + " wrote a version that was rejected: " + o.Reason,
 			Action: "write the object again in another region"}
@@ -96,7 +86,7 @@ func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 			return
 		}
 		reported[subject] = true
-		out = append(out, feature.Problem{Severity: warning, Code: codeWriteAfterDeletion, Subject: subject, Since: written,
+		out = append(out, feature.Problem{Code: codeWriteAfterDeletion, Subject: subject, Since: written,
 			Expected: "only current operators make changes",
 			Found: fmt.Sprintf("operator %s %s in region %s, %s after that operator was deleted",
 				writer.Name, did, region, brief.About(written.Sub(at))),
@@ -107,7 +97,7 @@ func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 		// Credentials are suspended instead, unless a replica of release 0.8 took part.
 		isSuspended := (o.Kind == catalog.KindOperator || o.Kind == token.KindMachine) && v.About.Protocol >= raftprotocol.SignedVersions
 		switch written := time.Unix(0, o.Version.HLC); {
-		case o.Kind == catalog.KindProvenance || v.Now.Sub(written) > warnOfLostWritesFor:
+		case o.Kind == catalog.KindProvenance || v.Now.Sub(written) > codeWriteAfterDeletion.EndsAfter:
 		case o.Deleted:
 			report(o.ObjectKey.String(), o.Actor, "deleted it", o.Version.Region, written)
 		case !isSuspended:
@@ -115,7 +105,7 @@ func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 		}
 	}
 	for _, e := range slices.Backward(v.Audit) { // applied services are not objects, so only their region knows who changed them
-		if v.Now.Sub(e.Time) <= warnOfLostWritesFor && strings.HasPrefix(e.Detail, "apply-services:") {
+		if strings.HasPrefix(e.Detail, "apply-services:") {
 			report(e.Target, e.Actor, "changed its applied services", v.Self.Region, e.Time)
 		}
 	}
@@ -126,7 +116,7 @@ func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 func (v *View) checkEndsFromWrongClocks() (out []feature.Problem) {
 	for _, o := range v.Objects {
 		if ahead := time.Unix(0, o.Version.HLC).Sub(v.Now); !o.Deleted && ahead > state.MaxClockSkew && hasEnd(o) {
-			out = append(out, feature.Problem{Severity: warning, Code: codeWriteAhead, Subject: o.ObjectKey.String(),
+			out = append(out, feature.Problem{Code: codeWriteAhead, Subject: o.ObjectKey.String(),
 				Expected: "it ends after the time that was asked for",
 				Found: fmt.Sprintf("region %s has dated it %s ahead; until then, it may last longer, or begin again when a replica restarts",
 					o.Version.Region, brief.About(ahead)),

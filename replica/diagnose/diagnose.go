@@ -3,7 +3,7 @@
 // A [View] is a snapshot of what one replica knows. Pure functions turn it into a status or a list of problems, so every finding
 // can be tested in a table. The view itself checks only what every replica has: its Raft, its peers, its trust list, and the
 // sources and services of the catalog. Every feature keeps its state and its checks in its own package, as a [feature.Snapshot].
-// examinations.go puts all of them in order.
+// Package problem describes how a finding is declared.
 //
 // A new problem needs its check, with the declared code from which "make manual" writes docs/reference/problems.md, and a test case that is
 // registered with registerCases (check_guard_test.go). The features' test cases are in this package too, because its tests also

@@ -30,7 +30,7 @@ var ofTheWholeFederation = []string{"export-rule-unreadable", "export-rule-beyon
 
 // An error makes the federation unhealthy and a warning degraded, whether this replica or another one has found it.
 func TestHealthReflectsEveryProblem(t *testing.T) {
-	if h := healthOf(healthyView().Examine(nil)).Federation; h.Level != health.Healthy {
+	if h := healthOf(healthyView().Examine(t.Context(), nil)).Federation; h.Level != health.Healthy {
 		t.Fatalf("expected a healthy federation without a problem, found %v", h)
 	}
 	reported := map[string]bool{}
@@ -38,8 +38,8 @@ func TestHealthReflectsEveryProblem(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			faulty := healthyView()
 			c.setup(faulty)
-			here := faulty.Examine(nil)
-			fromAnotherReplica := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, faulty)})
+			here := faulty.Examine(t.Context(), nil)
+			fromAnotherReplica := healthyViewOn("us-west-1").Examine(t.Context(), []Report{reportOf(t, faulty)})
 			for _, e := range []*health.Examination{here, fromAnotherReplica} {
 				result, want := healthOf(e), health.Healthy
 				for _, p := range e.Check.GetProblems() {
@@ -110,31 +110,31 @@ func documentedErrors(t *testing.T) (codes []string) {
 	return codes
 }
 
-// Check lists only 20 problems with the same code (maxPerCode), and sums up the rest in one line. Here 400 services have a problem.
+// Check lists only 20 problems with the same code (health.MaxPerCode), and sums up the rest in one line. Here 400 services have a problem.
 // On the replica that found them, the health view must count all 400. Another replica has only that replica's report, which
-// identifies the 20 listed services and 200 more in the summary (maxCombined).
+// identifies the 20 listed services and 200 more in the summary (health.MaxCombined).
 //
 // The catalog shows the services as healthy, so that only the problems can make them unhealthy.
 func TestHealthReflectsUnlistedProblems(t *testing.T) {
 	faulty := healthyView()
 	var healthyInCatalog []*catalog.Service
-	for i := range 2 * maxCombined {
+	for i := range 2 * health.MaxCombined {
 		faulty.Services = append(faulty.Services, serviceOf(fmt.Sprint("s", i), catalog.Unhealthy))
 		healthyInCatalog = append(healthyInCatalog, serviceOf(fmt.Sprint("s", i), catalog.Healthy))
 	}
-	if n := healthOf(faulty.Examine(nil), healthyInCatalog...).ServicesByLevel[health.Unhealthy]; n != len(healthyInCatalog) {
+	if n := healthOf(faulty.Examine(t.Context(), nil), healthyInCatalog...).ServicesByLevel[health.Unhealthy]; n != len(healthyInCatalog) {
 		t.Errorf("expected %d unhealthy services, found %d", len(healthyInCatalog), n)
 	}
-	reported := healthyViewOn("us-west-1").Examine([]Report{reportOf(t, faulty)})
-	if n := healthOf(reported, healthyInCatalog...).ServicesByLevel[health.Unhealthy]; n != maxPerCode+maxCombined {
-		t.Errorf("expected %d unhealthy services from the report of another replica, found %d", maxPerCode+maxCombined, n)
+	reported := healthyViewOn("us-west-1").Examine(t.Context(), []Report{reportOf(t, faulty)})
+	if n := healthOf(reported, healthyInCatalog...).ServicesByLevel[health.Unhealthy]; n != health.MaxPerCode+health.MaxCombined {
+		t.Errorf("expected %d unhealthy services from the report of another replica, found %d", health.MaxPerCode+health.MaxCombined, n)
 	}
 }
 
 // A replica that sent no report may have problems, so neither its region nor the federation may be shown as healthy.
 func TestHealthOfUncheckedReplica(t *testing.T) {
 	for _, report := range failedReports() {
-		result := healthOf(healthyView().Examine([]Report{report}))
+		result := healthOf(healthyView().Examine(t.Context(), []Report{report}))
 		if result.Federation.Level == health.Healthy || result.Region("us-west").Level == health.Healthy {
 			t.Errorf("after %v: expected neither the federation nor the region to be healthy, found %v and %v", report.Err, result.Federation,
 				result.Region("us-west"))

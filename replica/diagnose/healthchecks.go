@@ -61,7 +61,7 @@ func (h *HealthChecks) CheckErrorsOf(name catalog.ServiceName) map[string]string
 }
 
 // Examine implements [feature.Snapshot]. It finds nothing by itself, and forgets what is outdated.
-func (h *HealthChecks) Examine(facts *feature.Facts) []feature.Examination {
+func (h *HealthChecks) Examine(facts *feature.Facts) []feature.Problem {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	maps.DeleteFunc(h.failed, func(_ catalog.SetKey, f failedCheck) bool { return facts.Now.After(f.expires) })

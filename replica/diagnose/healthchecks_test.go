@@ -28,7 +28,7 @@ func TestHealthCheckErrorIsSharedWithAllReplicas(t *testing.T) {
 		}
 	}
 	region[0].Now = noon.Add(time.Minute)
-	region[0].examine() // drops expired errors
+	region[0].ownProblems() // drops expired errors
 	if old := checks.CheckErrors(); len(old) != 0 {
 		t.Errorf("expected the error to be forgotten after a minute, found %v", old)
 	}

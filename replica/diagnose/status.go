@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,8 @@ import (
 	"github.com/federator/federator/federation/reachability"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/replication"
 )
 
@@ -23,7 +26,7 @@ func (v *View) Status() *pb.StatusResponse {
 		TrustDomain: v.TrustDomain, Zone: v.Zone, Self: replication.ReplicaToPB(&v.Self),
 		Time: timestamppb.New(v.Now), Uptime: durationpb.New(v.Now.Sub(v.Started)),
 		Ready: len(v.WaitingFor) == 0, WaitingFor: v.WaitingFor, Isolated: v.Conditions.Isolated,
-		Raft: v.raft(), Services: uint32(len(v.Services)), Imports: v.Imports.toProto(),
+		Raft: v.raft(), Services: uint32(len(v.Services)), Imports: v.Imports.toProto(), Notes: v.notes(),
 	}
 	facts := v.Facts()
 	for _, snapshot := range v.Features {
@@ -47,6 +50,27 @@ func (v *View) Status() *pb.StatusResponse {
 		out.Clusters = append(out.Clusters, v.clusterStatus(&c))
 	}
 	return out
+}
+
+// notes says whether DNS is off, and how far an upgrade has come.
+func (v *View) notes() (notes []string) {
+	if !v.DNS {
+		notes = append(notes, "this replica does not serve DNS; to change that, start it with --dns HOST:PORT")
+	}
+	byBuild := map[string][]string{}
+	for _, m := range v.Members {
+		if m.Build != "" {
+			byBuild[m.Build] = append(byBuild[m.Build], m.Replica.Region+"/"+m.Replica.Name)
+		}
+		if m.Replica.Region == v.Self.Region && m.MaxProtocol < state.Protocol {
+			notes = append(notes, "the region cannot use newer features until replica "+m.Replica.Name+" is upgraded")
+		}
+	}
+	if len(byBuild) > 1 {
+		describe := func(build string) string { return build + " on " + brief.List(byBuild[build], 3) }
+		notes = append(notes, "an upgrade is not finished: "+strings.Join(lists.Map(slices.Sorted(maps.Keys(byBuild)), describe), "; "))
+	}
+	return notes
 }
 
 func (v *View) clusterStatus(c *ClusterView) *pb.ClusterStatus {

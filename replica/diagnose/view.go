@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -175,3 +176,30 @@ func (v *View) region(name string) *RegionView {
 type Pods struct{ Namespace, StatefulSet string }
 
 func (p Pods) kubectl(args string) string { return "kubectl -n " + p.Namespace + " " + args }
+
+// Facts returns the part of the view that features may read.
+func (v *View) Facts() *feature.Facts {
+	facts := &feature.Facts{
+		Now:         v.Now,
+		TrustDomain: v.TrustDomain,
+		Region:      v.Self.Region,
+		Cluster:     v.Self.Cluster,
+		Replica:     v.Self.Name,
+		About:       v.About,
+		HasLeader:   v.Stats.Leader != "",
+		Conditions:  v.Conditions,
+		Services:    v.Services,
+		Objects:     v.Objects,
+		Members:     v.KnownRegions,
+		XDSClients:  v.XDS.GetClients(),
+	}
+	for i := range v.Members {
+		facts.Replicas = append(facts.Replicas, &v.Members[i].Replica)
+	}
+	for _, r := range v.Regions {
+		if !r.removed() {
+			facts.Regions = append(facts.Regions, cmp.Or(r.Record, &catalog.Region{Name: r.Name}))
+		}
+	}
+	return facts
+}

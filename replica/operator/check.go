@@ -52,9 +52,7 @@ func (s *Server) examine(ctx context.Context, handshakeInterval time.Duration) *
 		ports.Replicas = s.xdsClients(ctx)
 		ports.Calls = s.Facts.RecentCalls()
 	}
-	v.Investigate(ctx)
-	e := v.Examine(reports)
-	v.FindCauses(ctx, e, reports)
+	e := v.Examine(ctx, reports)
 	e.Began = began
 	return e
 }

@@ -365,9 +365,6 @@ func TestScheduleLifecycle(t *testing.T) {
 	if d.GetSchedule() != "" || !strings.HasPrefix(d.GetId(), "nightly-") || !strings.Contains(d.GetReason(), "nightly") {
 		t.Errorf("expected an operator's drill, found %v", d)
 	}
-	if found := f.problemCodes(); !slices.Contains(found, "drill-running") {
-		t.Errorf("expected check to report the drill, found %v", found)
-	}
 	s, err := f.server.Status(f.localContext(), nil)
 	must.OK(f.t, err)
 	if len(s.GetDrills()) != 1 || s.GetDrills()[0].GetId() != d.GetId() {

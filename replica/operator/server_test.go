@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/kindspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/peering/token"
 	"github.com/federator/federator/test/support/must"
@@ -93,11 +94,11 @@ func TestCheckOfHealthySingleReplica(t *testing.T) {
 	r, err := f.server.Check(f.localContext(), nil)
 	must.OK(f.t, err)
 	if len(r.GetProblems()) != 1 || r.GetProblems()[0].GetCode() != "few-replicas" ||
-		r.GetProblems()[0].GetCheck() != "replicas and voters of the region" {
+		r.GetProblems()[0].GetCheck() != string(problem.Replicas) {
 		t.Errorf("expected only few-replicas, found %v", r.GetProblems())
 	}
-	if !slices.Contains(r.GetChecked(), "disks and caches") {
-		t.Errorf("expected the examination of disks to be listed, found %v", r.GetChecked())
+	if !slices.Contains(r.GetChecked(), string(problem.Replicas)) {
+		t.Errorf("expected its topic to be listed, found %v", r.GetChecked())
 	}
 }
 

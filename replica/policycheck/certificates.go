@@ -14,9 +14,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeWorkloadCertificateInvalid = problem.Declare("workload-certificate-invalid", problem.Error, "Server's certificate is invalid",
-	"A server's certificate has expired, is not trusted, or is for an identity that its service does not list.",
-	problem.HurtsAsError)
+var codeWorkloadCertificateInvalid = problem.Trust.Declare("workload-certificate-invalid", problem.Error,
+	"Server's certificate is invalid", problem.Has(problem.HurtsAsError))
 
 // Verifier checks a certificate chain; see [identity.Verifier].
 type Verifier interface {

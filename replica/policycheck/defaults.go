@@ -23,12 +23,11 @@ import (
 )
 
 var (
-	codeDefaultInvalid = problem.Declare("default-invalid", problem.Error, "Default policy is invalid",
-		"A [FederationPolicy or NamespacePolicy](../mesh/defaults.md) is invalid, or an EgressPolicy denies nothing.")
-	codeDefaultIneffective = problem.Declare("default-ineffective", problem.Error|problem.Warning, "Part of a default policy has no effect",
-		"A [default](../mesh/defaults.md) names an unknown region, differs between clusters, or is partly overruled by another policy.")
-	codeMTLSIdentitiesMissing = problem.Declare("mtls-identities-missing", problem.Error, "Service lists no identities for mTLS",
-		"A default makes xDS servers strict, and their service lists no identities, so its clients use plaintext and are refused.")
+	codeDefaultInvalid = problem.Policies.Declare("default-invalid", problem.Error, "Default policy is invalid",
+		problem.See("../mesh/defaults.md"))
+	codeDefaultIneffective = problem.Policies.Declare("default-ineffective", problem.Error|problem.Warning,
+		"Part of a default policy has no effect", problem.See("../mesh/defaults.md"))
+	codeMTLSIdentitiesMissing = problem.Policies.Declare("mtls-identities-missing", problem.Error, "Service lists no identities for mTLS")
 )
 
 func defaultStatuses(cond *catalog.Conditions) []access.Status {
@@ -66,7 +65,7 @@ func checkDefaults(facts *feature.Facts) (out []feature.Problem) {
 	for _, s := range append(defaultStatuses(facts.Conditions), egressStatuses(facts.Conditions, facts.Objects)...) {
 		if s.Acceptance.Reason != traffic.Accepted {
 			out = append(out, feature.Problem{
-				Severity: feature.Error, Code: codeDefaultInvalid, Subject: s.Origin.String(),
+				Code: codeDefaultInvalid, Subject: s.Origin.String(),
 				Expected: "a valid policy",
 				Found:    s.Acceptance.Message,
 				Action:   "correct the policy, or delete it",
@@ -122,19 +121,17 @@ func checkStrictByDefault(servers *serverport.Federation, s *catalog.Service) (o
 	}
 	if len(open) > 0 {
 		out = append(out, feature.Problem{
-			Severity: feature.Warning, Code: codeMTLSNotEnforced, Subject: "service " + s.Name.String(),
+			Severity: feature.Warning, Code: codeMTLSNotEnforced, Affects: feature.OfService(s.Name),
 			Expected: fmt.Sprintf("every server requires mTLS, as %s says", by),
 			Found:    "these endpoints have no sidecar and do not use xDS, so they accept plaintext: " + list(open),
-			Action:   "give them a sidecar, or list the service in mtls.exempt",
-			Affects:  feature.OfService(s.Name)})
+			Action:   "give them a sidecar, or list the service in mtls.exempt"})
 	}
 	if len(unidentified) > 0 {
 		out = append(out, feature.Problem{
-			Severity: feature.Error, Code: codeMTLSIdentitiesMissing, Subject: "service " + s.Name.String(),
+			Code: codeMTLSIdentitiesMissing, Affects: feature.OfService(s.Name),
 			Expected: fmt.Sprintf("the identities of its servers, since %s requires mTLS", by),
 			Found:    "its clients use plaintext, and these xDS servers refuse them: " + list(unidentified),
-			Action:   serverport.HowToSetIdentities + "; an exempt service needs servers of its own",
-			Affects:  feature.OfService(s.Name)})
+			Action:   serverport.HowToSetIdentities + "; an exempt service needs servers of its own"})
 	}
 	return out
 }

@@ -12,22 +12,19 @@ import (
 )
 
 var (
-	codeExportRefused = problem.Declare("export-refused", problem.Warning, "Export is not allowed",
-		"No [export rule](../failover/export.md#restrict-who-may-export-a-service) allows a cluster's export, so it gets no traffic.")
-	codeExportRuleUnreadable = problem.Declare("export-rule-unreadable", problem.Error, "Export rule needs a newer release",
-		"A rule needs a newer release, and is not enforced here.")
-	codeExportRuleUnknown = problem.Declare("export-rule-unknown", problem.Warning, "Export rule names unknown clusters or regions",
-		"A rule names unknown clusters or regions.")
-	codeExportRuleBeyond = problem.Declare("export-rule-beyond", problem.Error, "Export rules exceed the size limit",
-		"The rules together exceed the size limit, so this rule is not enforced.")
+	codeExportRefused = problem.Policies.Declare("export-refused", problem.Warning, "Export is not allowed",
+		problem.See("../failover/export.md#restrict-who-may-export-a-service"))
+	codeExportRuleUnreadable = problem.Policies.Declare("export-rule-unreadable", problem.Error, "Export rule needs a newer release")
+	codeExportRuleUnknown    = problem.Policies.Declare("export-rule-unknown", problem.Warning,
+		"Export rule names unknown clusters or regions")
+	codeExportRuleBeyond = problem.Policies.Declare("export-rule-beyond", problem.Error, "Export rules exceed the size limit")
 )
 
 // checkExportRules reports refused exports, and rules that are not enforced or that name unknown
 // clusters.
-func (s *Snapshot) checkExportRules(facts *feature.Facts) []feature.Problem {
-	var out []feature.Problem
+func (s *Snapshot) checkExportRules(facts *feature.Facts) (out []feature.Problem) {
 	for _, r := range s.Refusals {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeExportRefused,
+		out = append(out, feature.Problem{Code: codeExportRefused,
 			Subject:  "service " + r.Service.String() + " in cluster " + r.Cluster + " of " + r.Region,
 			Expected: "an export rule allows the export",
 			Found:    "refused by " + apierror.RulesNamed(r.Rules) + "; no clients are sent to it",
@@ -39,7 +36,7 @@ func (s *Snapshot) checkExportRules(facts *feature.Facts) []feature.Problem {
 	for _, o := range facts.Living(catalog.KindExportRule) {
 		rule, err := catalog.ReadExportRule(o)
 		if err != nil {
-			out = append(out, feature.Problem{Severity: feature.Error, Code: codeExportRuleUnreadable, Subject: "export rule " + o.Name,
+			out = append(out, feature.Problem{Code: codeExportRuleUnreadable, Subject: "export rule " + o.Name,
 				Expected: "a rule that this release can read",
 				Found:    err.Error() + "; it is not enforced here",
 				Action:   "upgrade this replica, or apply the rule again"})
@@ -48,14 +45,14 @@ func (s *Snapshot) checkExportRules(facts *feature.Facts) []feature.Problem {
 		rules[o.Name] = rule
 		strays := UnknownClusters(rule, facts.Members, func(cluster string) string { return regionOf(facts, cluster) })
 		if len(strays) > 0 {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeExportRuleUnknown, Subject: "export rule " + o.Name,
+			out = append(out, feature.Problem{Code: codeExportRuleUnknown, Subject: "export rule " + o.Name,
 				Expected: "clusters and regions of the federation",
 				Found:    "unknown: " + strings.Join(brief.Most(strays, feature.MaxListed), ", "),
 				Action:   "correct the names in the rule, unless these clusters or regions will join soon"})
 		}
 	}
 	for _, name := range catalog.NewExportRules(rules).Beyond() {
-		out = append(out, feature.Problem{Severity: feature.Error, Code: codeExportRuleBeyond, Subject: "export rule " + name,
+		out = append(out, feature.Problem{Code: codeExportRuleBeyond, Subject: "export rule " + name,
 			Expected: "the export rules together stay within the size limit",
 			Found:    "this rule exceeds the limit, so it is not enforced",
 			Action:   "combine rules with '*' patterns, or delete some rules"})

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,10 +18,8 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-var codeMTLSNotEnforced = problem.Declare("mtls-not-enforced", problem.Error|problem.Warning, "mTLS is not enforced",
-	"A port that should require mTLS accepts plaintext, asks for no client certificate, or answers no handshake. `check` tests a sample of "+
-		"the endpoints.",
-	problem.HurtsAsWarning)
+var codeMTLSNotEnforced = problem.Policies.Declare("mtls-not-enforced", problem.Error|problem.Warning, "mTLS is not enforced",
+	problem.Has(problem.HurtsAsWarning))
 
 // The limits of the TLS handshakes that one check tries.
 const (
@@ -182,7 +179,7 @@ func (ports *Ports) checkHandshakes() (out []feature.Problem) {
 	}
 	for f, at := range addresses {
 		slices.Sort(at)
-		p := feature.Problem{Severity: feature.Error, Code: codeMTLSNotEnforced,
+		p := feature.Problem{Code: codeMTLSNotEnforced,
 			Subject:  fmt.Sprintf("port %d of service %s in cluster %s", f.Port, f.Set.Service, f.Set.Cluster),
 			Expected: "a TLS handshake that asks for a client certificate, since the service requires mTLS",
 			Action: "make the endpoint's port that of a gRPC server with xDS credentials, or of an Envoy with --serve: " +
@@ -202,6 +199,5 @@ func (ports *Ports) checkHandshakes() (out []feature.Problem) {
 		}
 		out = append(out, p)
 	}
-	slices.SortFunc(out, func(a, b feature.Problem) int { return strings.Compare(a.Subject+a.Found, b.Subject+b.Found) })
 	return out
 }

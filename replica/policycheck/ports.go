@@ -15,28 +15,24 @@ import (
 )
 
 var (
-	codeAccessBackendDenies = problem.Declare("access-backend-denies", problem.Error, "Route's backend denies all callers",
-		"The access policies of [a route's backend](access.md#backends-of-routes) allow nobody.",
-		problem.HurtsAsError)
-	codeAccessDryRun = problem.Declare("access-dry-run", problem.Warning, "Dry run would deny a caller",
-		"A [dry run](../mesh/access.md#dry-runs) would deny a workload that has called the service in the last hour.")
-	codeAccessNotEnforced = problem.Declare("access-not-enforced", problem.Error|problem.Warning, "Access policy is not enforced",
-		"An AccessPolicy governs a service, and a healthy endpoint in this region is not connected to xDS as a server.")
-	codeAccessForeignBackend = problem.Declare("access-foreign-backend", problem.Warning, "Access policies do not cover a backend",
-		"A service has access policies and routes to [another namespace](access.md#other-namespaces), where they do not apply.")
-	codeMTLSBackendDirectCalls = problem.Declare("mtls-backend-direct-calls", problem.Warning, "Direct calls to a backend fail",
-		"A route's backend is exported and has no mTLS policy. Its servers [require mTLS for the "+
-			"parent](access.md#backends-of-routes), so direct calls fail.")
+	codeAccessBackendDenies = problem.Policies.Declare("access-backend-denies", problem.Error, "Route's backend denies all callers",
+		problem.See("access.md#backends-of-routes"), problem.Has(problem.HurtsAsError))
+	codeAccessDryRun = problem.Policies.Declare("access-dry-run", problem.Warning, "Dry run would deny a caller",
+		problem.See("../mesh/access.md#dry-runs"))
+	codeAccessNotEnforced = problem.Policies.Declare("access-not-enforced", problem.Error|problem.Warning,
+		"Access policy is not enforced")
+	codeAccessForeignBackend = problem.Policies.Declare("access-foreign-backend", problem.Warning,
+		"Access policies do not cover a backend", problem.See("access.md#other-namespaces"))
+	codeMTLSBackendDirectCalls = problem.Policies.Declare("mtls-backend-direct-calls", problem.Warning, "Direct calls to a backend fail",
+		problem.See("access.md#backends-of-routes"))
 )
 
-var codeMTLSSharedServers = problem.Declare("mtls-shared-servers", problem.Error|problem.Warning, "mTLS policy affects another service",
-	"An mTLS policy also applies to [the servers of another service](access.md#services-that-share-an-identity-and-a-port), which reject "+
-		"some of its clients.",
-	problem.HurtsAsWarning)
+var codeMTLSSharedServers = problem.Policies.Declare("mtls-shared-servers", problem.Error|problem.Warning,
+	"mTLS policy affects another service",
+	problem.See("access.md#services-that-share-an-identity-and-a-port"), problem.Has(problem.HurtsAsWarning))
 
-var codeMTLSNotOffered = problem.Declare("mtls-not-offered", problem.Error, "Cluster lists no identity for mTLS",
-	"A service requires [mTLS](../mesh/mtls.md#servers-without-a-sidecar), and one of its clusters lists no identity for it.",
-	problem.HurtsAsError)
+var codeMTLSNotOffered = problem.Policies.Declare("mtls-not-offered", problem.Error, "Cluster lists no identity for mTLS",
+	problem.See("../mesh/mtls.md#servers-without-a-sidecar"), problem.Has(problem.HurtsAsError))
 
 // Ports is what check needs to compare the policies of the servers' ports with the region's servers and callers. Only the
 // replica that an operator asks fills it, so that the region collects this once.
@@ -50,10 +46,9 @@ type Ports struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (ports *Ports) Examine(facts *feature.Facts) []feature.Examination {
-	problems := slices.Concat(checkIdentities(facts), ports.checkHandshakes(), ports.checkCertificates(),
+func (ports *Ports) Examine(facts *feature.Facts) []feature.Problem {
+	return slices.Concat(checkIdentities(facts), ports.checkHandshakes(), ports.checkCertificates(),
 		checkSharedServers(facts), ports.checkAccess(facts))
-	return []feature.Examination{{Name: "services that require mTLS", Area: feature.Clients, Problems: problems}}
 }
 
 // Call says that a workload has sent requests to a service's endpoints in a cluster.
@@ -91,11 +86,10 @@ func (ports *Ports) checkAccess(facts *feature.Facts) (out []feature.Problem) {
 				severity = feature.Error
 			}
 			out = append(out, feature.Problem{
-				Severity: severity, Code: codeAccessNotEnforced, Subject: "service " + s.Name.String(),
+				Severity: severity, Code: codeAccessNotEnforced, Affects: feature.OfService(s.Name),
 				Expected: "every server enforces the access policies",
 				Found:    found,
-				Action:   serverport.HowToEnforceAccess,
-				Affects:  feature.OfService(s.Name)})
+				Action:   serverport.HowToEnforceAccess})
 		}
 		out = append(out, ports.checkDryRuns(facts, s)...)
 		if policies[0].Default == nil { // a default applies to the backends too
@@ -122,7 +116,7 @@ func isOrdinaryPort(p catalog.Port) bool {
 // checkForeignBackends reports the backends to which the access policies of a service do not apply.
 func checkForeignBackends(s *catalog.Service) (out []feature.Problem) {
 	for _, link := range serverport.Links(s) {
-		p := feature.Problem{Severity: feature.Warning, Code: codeAccessForeignBackend,
+		p := feature.Problem{Code: codeAccessForeignBackend,
 			Subject:  fmt.Sprintf("service %s, a backend of %s", link.Version.Name, s.Name),
 			Expected: "the parent's access policies apply to all of its requests",
 			Found:    "this backend is in another namespace, so only its own policies decide who may call it",
@@ -151,14 +145,14 @@ func checkBackends(facts *feature.Facts, s *catalog.Service) (out []feature.Prob
 		}
 		subject := fmt.Sprintf("service %s, a backend of %s", backend.Name, s.Name)
 		if link.RejectsDirectCalls(facts.Conditions.MTLS) {
-			add(feature.Problem{Severity: feature.Warning, Code: codeMTLSBackendDirectCalls, Subject: subject,
+			add(feature.Problem{Code: codeMTLSBackendDirectCalls, Subject: subject,
 				Expected: "it requires mTLS, as its parent does",
 				Found:    "its servers require mTLS for the parent, so direct calls to it fail",
 				Action:   "if it has direct callers, run: federator mtls require " + backend.Name.String(),
 				Affects:  feature.OfService(backend.Name)})
 		}
 		if serverport.OfService(backend, link.VersionPort, facts.Conditions, facts.TrustDomain).AllowsNoWorkload() {
-			add(feature.Problem{Severity: feature.Error, Code: codeAccessBackendDenies, Subject: subject,
+			add(feature.Problem{Code: codeAccessBackendDenies, Subject: subject,
 				Expected: "its own access policies allow the parent's callers",
 				Found:    "they allow nobody, so the requests that are routed to it fail",
 				Action:   "add it to the targetRefs of the parent's AccessPolicy",
@@ -192,7 +186,7 @@ func (ports *Ports) checkDryRuns(facts *feature.Facts, s *catalog.Service) (out 
 			}
 			dryRun := tables[at].ClassOf(call.Caller).DryRun
 			found := feature.Problem{
-				Severity: feature.Warning, Code: codeAccessDryRun, Subject: fmt.Sprintf("caller %s of %s", call.Caller, s.Name),
+				Code: codeAccessDryRun, Subject: fmt.Sprintf("caller %s of %s", call.Caller, s.Name),
 				Expected: "the dry run allows the service's current callers",
 				Found:    fmt.Sprintf("it would deny this caller every request to port %d", p.Number),
 				Action:   "add an allow rule before you remove dryRun, unless that is intended",
@@ -237,7 +231,7 @@ func checkIdentities(facts *feature.Facts) (out []feature.Problem) {
 	for _, s := range facts.Services {
 		for _, cluster := range facts.Conditions.MTLS[s.Name.String()].Lacking(s, facts.TrustDomain) {
 			out = append(out, feature.Problem{
-				Severity: feature.Error, Code: codeMTLSNotOffered, Subject: "service " + s.Name.String() + " in cluster " + cluster,
+				Code: codeMTLSNotOffered, Subject: "service " + s.Name.String() + " in cluster " + cluster,
 				Expected: "identities of " + facts.TrustDomain + ", since the service requires mTLS",
 				Found:    "no identities, so no xDS client is sent to this cluster",
 				Action:   serverport.HowToSetIdentities,

@@ -15,20 +15,16 @@ import (
 )
 
 var (
-	codePolicyUnreadable = problem.Declare("policy-unreadable", problem.Error, "Policy needs a newer release",
-		"A policy needs a newer release.")
-	codePolicyRegion = problem.Declare("policy-region", problem.Warning, "Policy names an unknown region",
-		"A policy names unknown regions.")
-	codePolicyExcludesAll = problem.Declare("policy-excludes-all", problem.Error, "Policy excludes every endpoint of a service",
-		"A service has endpoints, but none in the `failoverRegions` of its policy, so clients get none.")
-	codePolicyNotInheriting = problem.Declare("policy-not-inheriting", problem.Warning, "Policy ignores the default policy",
-		"A service's policy is from before release 0.8.0, so it does not [inherit](../failover/policies.md#the-default-policy) what the default policy sets.")
-	codePolicyUnused = problem.Declare("policy-unused", problem.Info, "Policy names an unknown service",
-		"A policy names an unknown service.")
-	codePolicyRefused = problem.Declare("policy-refused", problem.Warning, "Resolution policy has no effect",
-		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because its cluster may not export the service.")
-	codePolicyOverridden = problem.Declare("policy-overridden", problem.Warning|problem.Info, "Resolution policy is overridden",
-		"A [ResolutionPolicy](failover.md#policies-in-kubernetes) has no effect, because an older one or an operator's takes precedence.")
+	codePolicyUnreadable    = problem.Policies.Declare("policy-unreadable", problem.Error, "Policy needs a newer release")
+	codePolicyRegion        = problem.Policies.Declare("policy-region", problem.Warning, "Policy names an unknown region")
+	codePolicyExcludesAll   = problem.Policies.Declare("policy-excludes-all", problem.Error, "Policy excludes every endpoint of a service")
+	codePolicyNotInheriting = problem.Policies.Declare("policy-not-inheriting", problem.Warning, "Policy ignores the default policy",
+		problem.See("../failover/policies.md#the-default-policy"))
+	codePolicyUnused  = problem.Policies.Declare("policy-unused", problem.Info, "Policy names an unknown service")
+	codePolicyRefused = problem.Policies.Declare("policy-refused", problem.Warning, "Resolution policy has no effect",
+		problem.See("failover.md#policies-in-kubernetes"))
+	codePolicyOverridden = problem.Policies.Declare("policy-overridden", problem.Warning|problem.Info, "Resolution policy is overridden",
+		problem.See("failover.md#policies-in-kubernetes"))
 )
 
 // checkPolicies reports policies that are unreadable, refused or overridden, or that name unknown regions or
@@ -50,7 +46,7 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 	for _, o := range facts.Living(catalog.KindPolicy) {
 		var p catalog.Policy
 		if err := json.Unmarshal(o.Spec, &p); err != nil {
-			out = append(out, feature.Problem{Severity: feature.Error, Code: codePolicyUnreadable, Subject: "policy " + o.Name,
+			out = append(out, feature.Problem{Code: codePolicyUnreadable, Subject: "policy " + o.Name,
 				Expected: "a policy that this release can read",
 				Found:    err.Error(),
 				Action:   "upgrade this replica, or apply the policy again",
@@ -58,14 +54,10 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 			continue
 		}
 		if strays := UnknownRegions(p, known); len(strays) > 0 {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRegion, Subject: "policy " + o.Name,
-				Expected: "regions of the federation",
-				Found:    "unknown: " + strings.Join(strays, ", "),
-				Action:   "correct the region names in the policy, unless these regions will join soon",
-				Affects:  feature.OfServiceNamed(o.Name)})
+			out = append(out, strayRegions("policy "+o.Name, feature.OfServiceNamed(o.Name), strays))
 		}
 		if knowsAllServices && !exported[o.Name] {
-			out = append(out, feature.Problem{Severity: feature.Info, Code: codePolicyUnused, Subject: "policy " + o.Name,
+			out = append(out, feature.Problem{Code: codePolicyUnused, Subject: "policy " + o.Name,
 				Expected: "a service with this name",
 				Found:    "no cluster exports such a service",
 				Action:   "delete the policy if the service will not be exported again"})
@@ -80,14 +72,14 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 		subject := fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s", p.Namespace, p.Name, p.Cluster)
 		switch strays := UnknownRegions(p.Policy, known); {
 		case p.Standing == catalog.StandsRefused:
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRefused, Subject: subject,
+			out = append(out, feature.Problem{Code: codePolicyRefused, Subject: subject,
 				Expected: "the cluster is allowed to export " + p.About().String(),
 				Found:    "refused by " + apierror.RulesNamed(p.Rules) + "; the policy has no effect",
 				Action: "delete the ResolutionPolicy, or allow the cluster in one of the export rules for the service: " +
 					"federator get exportrule " + p.Rules[0] + " -o yaml",
 				Affects: feature.OfService(p.About())})
 		case p.Standing == catalog.StandsBehindOlder && !p.Policy.MeansTheSame(*written[p.Winner]): // equal copies are usual
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyOverridden, Subject: subject,
+			out = append(out, feature.Problem{Code: codePolicyOverridden, Subject: subject,
 				Expected: "the same policy for " + p.About().String() + " in every cluster that has one",
 				Found: fmt.Sprintf("it has no effect, because ResolutionPolicy %s/%s of cluster %s is older, and has other settings",
 					p.Winner.Namespace, p.Winner.Name, p.Winner.Cluster),
@@ -100,14 +92,17 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 				Action:   "compare them, and delete the one that is not wanted: federator get resolutionpolicy " + p.About().String() + " -o yaml",
 				Affects:  feature.OfService(p.About())})
 		case p.Standing == catalog.StandsInForce && len(strays) > 0:
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyRegion, Subject: subject,
-				Expected: "regions of the federation",
-				Found:    "unknown: " + strings.Join(strays, ", "),
-				Action:   "correct the region names in the policy, unless these regions will join soon",
-				Affects:  feature.OfService(p.About())})
+			out = append(out, strayRegions(subject, feature.OfService(p.About()), strays))
 		}
 	}
 	return out
+}
+
+func strayRegions(subject string, affects feature.Scope, strays []string) feature.Problem {
+	return feature.Problem{Code: codePolicyRegion, Subject: subject, Affects: affects,
+		Expected: "regions of the federation",
+		Found:    "unknown: " + strings.Join(strays, ", "),
+		Action:   "correct the region names in the policy, unless these regions will join soon"}
 }
 
 // checkInheritance reports the policies of earlier releases that would have another effect if they inherited.
@@ -117,7 +112,7 @@ func checkInheritance(c *catalog.Conditions) (out []feature.Problem) {
 		if name == catalog.DefaultPolicy || p.Inherit != nil || p.MeansTheSame(p.Inheriting(c.Policies[catalog.DefaultPolicy])) {
 			continue
 		}
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: codePolicyNotInheriting, Subject: "policy " + name,
+		out = append(out, feature.Problem{Code: codePolicyNotInheriting, Subject: "policy " + name,
 			Expected: "its unset fields come from the default policy",
 			Found:    "an earlier release stored it, so it ignores them; it inherits from its next change on",
 			Action:   "compare it with federator get policy default -o yaml, and apply it with inherit: true, or with inherit: false to keep it as it is",
@@ -148,12 +143,11 @@ func checkFailoverRegions(facts *feature.Facts) (out []feature.Problem) {
 		if regions == nil {
 			continue
 		}
-		out = append(out, feature.Problem{Severity: feature.Error, Code: codePolicyExcludesAll, Subject: "service " + s.Name.String(),
+		out = append(out, feature.Problem{Code: codePolicyExcludesAll, Affects: feature.OfService(s.Name),
 			Expected: "endpoints in a region that may serve",
 			Found: fmt.Sprintf("clients get no endpoint: it runs in %s, and policy %s lets only %s serve",
 				strings.Join(regions, ", "), facts.Conditions.RegionLimitOf(name), strings.Join(policy.FailoverRegions, ", ")),
-			Action:  "correct failoverRegions in that policy, or run the service in one of those regions",
-			Affects: feature.OfService(s.Name)})
+			Action: "correct failoverRegions in that policy, or run the service in one of those regions"})
 	}
 	return out
 }
@@ -171,6 +165,9 @@ func UnknownRegions(p catalog.Policy, known []string) []string {
 	note(p.FailoverRegions...)
 	note(slices.Collect(maps.Keys(p.Weights))...)
 	note(slices.Concat(p.RegionGroups...)...)
+	if p.OutsideTraffic != nil {
+		note(p.OutsideTraffic.Regions...)
+	}
 	if p.Capacity != nil {
 		note(slices.Collect(maps.Keys(p.Capacity.UnreportedDemand))...)
 	}

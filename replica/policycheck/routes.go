@@ -14,27 +14,23 @@ import (
 )
 
 var (
-	codeRouteRejected = problem.Declare("route-rejected", problem.Warning, "Route is rejected",
-		"A [route](routes.md#precedence) has no effect on one of its services.")
-	codeTrafficPolicyRejected = problem.Declare("traffic-policy-rejected", problem.Error|problem.Warning, "Traffic policy is rejected",
-		"A TrafficPolicy or TelemetryPolicy has no effect on one of its services.")
-	codeRouteShadowed = problem.Declare("route-shadowed", problem.Warning, "Part of a route has no effect",
-		"A rule has no effect, because another one takes precedence.")
-	codeTrafficPolicyShadowed = problem.Declare("traffic-policy-shadowed", problem.Warning, "Part of a traffic policy has no effect",
-		"A section has no effect, because another one takes precedence, or the collector of a TelemetryPolicy is not exported.")
-	codeRouteWithoutBackend = problem.Declare("route-without-backend", problem.Error|problem.Warning, "Route has no usable backend",
-		"A backend of a route cannot be used, or a rule has none.",
-		problem.HurtsAsError)
-	codeAccessPolicyRejected = problem.Declare("access-policy-rejected", problem.Error|problem.Warning, "Access policy is rejected",
-		"An AccessPolicy or a cluster's MTLSPolicy is invalid or not in effect. An invalid policy denies every request.",
-		problem.HurtsAsError)
-	codeAccessPolicyIneffective = problem.Declare("access-policy-ineffective", problem.Error|problem.Warning, "Part of an access policy has no effect",
-		"A part of an AccessPolicy or of a cluster's MTLSPolicy does not do what it seems to.")
+	codeRouteRejected = problem.Policies.Declare("route-rejected", problem.Warning, "Route is rejected",
+		problem.See("routes.md#precedence"))
+	codeTrafficPolicyRejected = problem.Policies.Declare("traffic-policy-rejected", problem.Error|problem.Warning,
+		"Traffic policy is rejected")
+	codeRouteShadowed         = problem.Policies.Declare("route-shadowed", problem.Warning, "Part of a route has no effect")
+	codeTrafficPolicyShadowed = problem.Policies.Declare("traffic-policy-shadowed", problem.Warning,
+		"Part of a traffic policy has no effect")
+	codeRouteWithoutBackend = problem.Policies.Declare("route-without-backend", problem.Error|problem.Warning,
+		"Route has no usable backend", problem.Has(problem.HurtsAsError))
+	codeAccessPolicyRejected = problem.Policies.Declare("access-policy-rejected", problem.Error|problem.Warning,
+		"Access policy is rejected", problem.Has(problem.HurtsAsError))
+	codeAccessPolicyIneffective = problem.Policies.Declare("access-policy-ineffective", problem.Error|problem.Warning,
+		"Part of an access policy has no effect")
 )
 
 // checkRoutes reports the routes and policies that do not take effect as they were written.
-func (s *Snapshot) checkRoutes(facts *feature.Facts) []feature.Problem {
-	var out []feature.Problem
+func (s *Snapshot) checkRoutes(facts *feature.Facts) (out []feature.Problem) {
 	failing := failingRules(facts)
 	for i := range s.TrafficStatuses {
 		status := &s.TrafficStatuses[i]
@@ -83,15 +79,6 @@ func failingRules(facts *feature.Facts) map[routeOfService]string {
 	return failing
 }
 
-// howToChange says where an object is edited.
-func howToChange(o traffic.Origin) string {
-	kind := o.Kind.StoredAs()
-	if o.Cluster != "" {
-		return fmt.Sprintf("see it in cluster %s with: kubectl -n %s describe %s %s", o.Cluster, o.Namespace, kind, o.Name)
-	}
-	return fmt.Sprintf("see it with: federator get %s %s/%s -o yaml", kind, o.Namespace, o.Name)
-}
-
 func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) {
 	base := feature.Problem{Severity: feature.Warning, Subject: s.Origin.String()}
 	if s.Service != (traffic.Name{}) {
@@ -102,9 +89,9 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 	if s.Origin.Kind.Is(traffic.CategoryPolicy) {
 		rejected, shadowed = codeTrafficPolicyRejected, codeTrafficPolicyShadowed
 	}
-	add := func(code problem.Code, expected, found, action string) {
+	add := func(code *problem.Kind, expected, found, action string) {
 		p := base
-		p.Code, p.Expected, p.Found, p.Action = code, expected, found, action+"; "+howToChange(s.Origin)
+		p.Code, p.Expected, p.Found, p.Action = code, expected, found, action+"; "+feature.HowToSee(s.Origin)
 		out = append(out, p)
 	}
 	switch s.Acceptance.Reason {
@@ -136,16 +123,15 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 	return out
 }
 
-var codeRateLimitWithoutMTLS = problem.Declare("rate-limit-without-mtls", problem.Warning, "Rate limit is not enforced",
-	"[Limits by caller or for the region](../mesh/traffic-policies.md#rate-limits) are not enforced, because the service does not require "+
-		"mTLS.")
+var codeRateLimitWithoutMTLS = problem.Policies.Declare("rate-limit-without-mtls", problem.Warning, "Rate limit is not enforced",
+	problem.See("../mesh/traffic-policies.md#rate-limits"))
 
 // callerLimitsWithoutMTLS reports the rate limits by caller, and the regional ones, that no server can enforce.
 func callerLimitsWithoutMTLS(facts *feature.Facts) (out []feature.Problem) {
 	for _, s := range facts.Services {
 		policy := s.Traffic.ServicePolicy()
 		if len(policy.CallerLimits()) > 0 && serverport.MTLSOf(facts.Conditions, s) == nil {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeRateLimitWithoutMTLS,
+			out = append(out, feature.Problem{Code: codeRateLimitWithoutMTLS,
 				Subject:  policy.Sources["rateLimits"].String() + " for " + s.Name.String(),
 				Expected: "the service requires mTLS, which identifies its callers",
 				Found:    "it does not, so the regional limits and those by caller have no effect",
@@ -171,7 +157,7 @@ func (s *Snapshot) accessProblems(cluster string) (out []feature.Problem) {
 			p := feature.Problem{Severity: severity, Code: codeAccessPolicyRejected, Subject: status.Origin.String(),
 				Expected: "it is accepted",
 				Found:    fmt.Sprintf("%s: %s", status.Acceptance.Reason, status.Acceptance.Message),
-				Action:   "fix the cause, or delete the object; " + howToChange(status.Origin),
+				Action:   "fix the cause, or delete the object; " + feature.HowToSee(status.Origin),
 				Affects:  governed}
 			if status.Acceptance.Reason == traffic.UnsupportedValue && !status.DryRun {
 				p.Severity = feature.Error
@@ -186,7 +172,7 @@ func (s *Snapshot) accessProblems(cluster string) (out []feature.Problem) {
 			out = append(out, feature.Problem{Severity: severity, Code: codeAccessPolicyIneffective, Subject: status.Origin.String(),
 				Expected: "all of its rules apply as written",
 				Found:    strings.Join(brief.Most(warnings, 3), "; "),
-				Action:   "correct the policy or the service; " + howToChange(status.Origin),
+				Action:   "correct the policy or the service; " + feature.HowToSee(status.Origin),
 				Affects:  governed})
 		}
 	}

@@ -1,6 +1,8 @@
 package policycheck
 
 import (
+	"slices"
+
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
@@ -16,15 +18,6 @@ type Snapshot struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	return []feature.Examination{
-		{Name: "export rules", Area: feature.Policies, Problems: s.checkExportRules(facts)},
-		{Name: "policies", Area: feature.Policies, Problems: s.checkPolicies(facts)},
-		{
-			Name:     "routes, traffic policies and access policies",
-			Area:     feature.Policies,
-			Skipped:  len(s.TrafficStatuses)+len(s.AccessStatuses)+len(facts.Conditions.Defaults.All()) == 0,
-			Problems: append(s.checkRoutes(facts), checkDefaults(facts)...),
-		},
-	}
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Problem {
+	return slices.Concat(s.checkExportRules(facts), s.checkPolicies(facts), s.checkRoutes(facts), checkDefaults(facts))
 }

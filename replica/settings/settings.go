@@ -21,9 +21,8 @@ import (
 	"github.com/federator/federator/signals/health"
 )
 
-var codeDiffers = problem.Declare("setting-differs", problem.Error|problem.Warning, "Replicas are configured differently",
-	"A field of the configuration [must agree between replicas](configuration.md#settings-that-must-agree), and does not.",
-	problem.HurtsAsError)
+var codeDiffers = problem.Replicas.Declare("setting-differs", problem.Error|problem.Warning, "Replicas are configured differently",
+	problem.See("configuration.md#settings-that-must-agree"), problem.Has(problem.HurtsAsError))
 
 // Scope says among which replicas a setting must agree.
 type Scope string
@@ -80,7 +79,7 @@ func (s *Service) Get(context.Context, *settingspb.GetRequest) (*settingspb.Valu
 }
 
 // Examine implements [feature.Snapshot]. Only the result of [Service.Investigate] finds something.
-func (s *Service) Examine(*feature.Facts) []feature.Examination { return nil }
+func (s *Service) Examine(*feature.Facts) []feature.Problem { return nil }
 
 // Investigate implements [health.Investigator]. It asks the region's other replicas, and one replica of each other region.
 func (s *Service) Investigate(ctx context.Context, _ map[health.Destination]health.Traffic) feature.Snapshot {
@@ -110,8 +109,7 @@ type Comparison struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (c *Comparison) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "settings that must agree between replicas", Area: feature.Other, Skipped: len(c.Others) == 0}
+func (c *Comparison) Examine(facts *feature.Facts) (out []feature.Problem) {
 	for _, setting := range c.Own {
 		replicas := c.replicasByValue(setting, facts)
 		if len(replicas) == 1 {
@@ -133,9 +131,9 @@ func (c *Comparison) Examine(facts *feature.Facts) []feature.Examination {
 		if setting.IsSevere {
 			p.Severity = feature.Error
 		}
-		e.Problems = append(e.Problems, p)
+		out = append(out, p)
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 // replicasByValue groups the replicas in the scope of a setting. It leaves out those to which the setting does not apply.

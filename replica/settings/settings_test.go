@@ -29,7 +29,7 @@ func TestComparisonKeepsToTheScopeOfASetting(t *testing.T) {
 				Own:    []Setting{{Name: "x", Value: "1", Scope: scope}},
 				Others: []Replica{{c.region, &settingspb.Values{Replica: "b", Cluster: c.cluster, Values: c.values}}},
 			}
-			if problems := comparison.Examine(facts)[0].Problems; len(problems) > 0 != slices.Contains(c.reported, scope) {
+			if problems := comparison.Examine(facts); len(problems) > 0 != slices.Contains(c.reported, scope) {
 				t.Errorf("%v in %s, for a setting of %s: got %v", c.values, c.cluster, scope, problems)
 			}
 		}

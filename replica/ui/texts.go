@@ -12,10 +12,10 @@ import (
 	"github.com/federator/federator/internal/problem/plainerror"
 )
 
-// problemTitles returns the title of each code that replicas report.
+// problemTitles returns the title of each code.
 func problemTitles() map[string]string {
 	titles := map[string]string{}
-	for _, d := range problem.OfReplicas() {
+	for _, d := range problem.All() {
 		titles[d.Code] = d.Title
 	}
 	return titles

@@ -8,8 +8,7 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeXDSClientLost = problem.Declare("xds-client-lost", problem.Warning|problem.Info, "xDS client has not reconnected",
-	"An xDS client has lost its connection to the replicas, and keeps its last endpoints and policies.")
+var codeXDSClientLost = problem.Clients.Declare("xds-client-lost", problem.Warning|problem.Info, "xDS client has not reconnected")
 
 const (
 	// reportAfter is how long a client may take to find another replica.
@@ -22,15 +21,13 @@ const (
 type Snapshot struct{ Expected []Client }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "clients of replicas that have left", Skipped: len(s.Expected) == 0}
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	for _, c := range s.Expected {
 		age := facts.Now.Sub(c.Since)
 		if age < reportAfter {
 			continue
 		}
 		p := feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeXDSClientLost,
 			Subject:  fmt.Sprintf("xDS client %q (%s at %s)", c.Node, c.Identity, c.Address),
 			Expected: "the client connects to another replica",
@@ -47,7 +44,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		if age >= warnFor {
 			p.Severity = feature.Info
 		}
-		e.Problems = append(e.Problems, p)
+		out = append(out, p)
 	}
-	return []feature.Examination{e}
+	return out
 }

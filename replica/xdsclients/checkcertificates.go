@@ -11,10 +11,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeXDSRootUntrusted = problem.Declare("xds-root-untrusted", problem.Error|problem.Info, "Client does not trust the replicas",
-	"A client rejects the certificate of the replicas, usually because its trust bundle has only [a root that is no longer "+
-		"trusted](../operate/stolen-key.md#what-to-do-after-a-taint).",
-	problem.HurtsAsError)
+var codeXDSRootUntrusted = problem.Clients.Declare("xds-root-untrusted", problem.Error|problem.Info, "Client does not trust the replicas",
+	problem.See("../operate/stolen-key.md#what-to-do-after-a-taint"), problem.Has(problem.HurtsAsError))
 
 // Certificates lists, for "federator check", one replica's xDS clients whose certificate or trust bundle is outdated.
 type Certificates struct {
@@ -37,8 +35,7 @@ type Distrusting struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (c Certificates) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "certificates of xDS clients", Area: feature.Clients, Skipped: len(facts.XDSClients) == 0}
+func (c Certificates) Examine(facts *feature.Facts) (out []feature.Problem) {
 	workloads := feature.Workloads{Facts: facts}
 	overdue := slices.SortedFunc(slices.Values(c.Overdue), func(a, b Overdue) int {
 		return cmp.Or(cmp.Compare(a.Identity, b.Identity), a.Address.Compare(b.Address), a.Expires.Compare(b.Expires))
@@ -47,12 +44,12 @@ func (c Certificates) Examine(facts *feature.Facts) []feature.Examination {
 		p := feature.OverdueCertificate("this xDS client", o.Expires)
 		p.Subject = workloadSubject(o.Identity, o.Address.String())
 		p.Affects = workloads.Scope(o.Identity, o.Address)
-		e.Problems = append(e.Problems, p)
+		out = append(out, p)
 	}
 	for _, d := range c.Distrusting {
-		e.Problems = append(e.Problems, distrusting(d, &workloads))
+		out = append(out, distrusting(d, &workloads))
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 func workloadSubject(identity, address string) string {
@@ -61,7 +58,6 @@ func workloadSubject(identity, address string) string {
 
 func distrusting(d Distrusting, workloads *feature.Workloads) feature.Problem {
 	p := feature.Problem{
-		Severity: feature.Error,
 		Code:     codeXDSRootUntrusted,
 		Subject:  "xDS client at " + d.Address.String(),
 		Expected: "its trust bundle has the current root",

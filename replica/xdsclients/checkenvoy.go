@@ -13,11 +13,11 @@ import (
 // testedEnvoyMinor is the release 1.x of Envoy with which the tests have run. It is also the oldest that federator supports.
 const testedEnvoyMinor = 40
 
-var codeEnvoyUntested = problem.Declare("envoy-untested", problem.Warning, "Envoy is newer than the tested release",
-	"An Envoy is newer than [the tested release](feature-status.md#tested-versions), and may lack runtime guards that its bootstrap sets.")
+var codeEnvoyUntested = problem.Clients.Declare("envoy-untested", problem.Warning, "Envoy is newer than the tested release",
+	problem.See("feature-status.md#tested-versions"))
 
-var codeEnvoyTooOld = problem.Declare("envoy-too-old", problem.Warning, "Envoy is older than the required release",
-	"An Envoy is older than [the required release](feature-status.md#tested-versions), or does not report its version.")
+var codeEnvoyTooOld = problem.Clients.Declare("envoy-too-old", problem.Warning, "Envoy is older than the required release",
+	problem.See("feature-status.md#tested-versions"))
 
 // checkEnvoyVersions reports the older Envoys of a replica as one problem, and the newer ones as another, because Envoys are
 // usually upgraded together.
@@ -38,7 +38,6 @@ func checkEnvoyVersions(replica string, clients []*pb.XDSClient) (problems []fea
 	const listVersions = "To list the versions, run: federator xds clients"
 	if older != nil {
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeEnvoyTooOld,
 			Subject:  "Envoys of replica " + replica,
 			Expected: fmt.Sprintf("Envoy 1.%d", testedEnvoyMinor),
@@ -48,7 +47,6 @@ func checkEnvoyVersions(replica string, clients []*pb.XDSClient) (problems []fea
 	}
 	if newer != nil {
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeEnvoyUntested,
 			Subject:  "Envoys of replica " + replica,
 			Expected: fmt.Sprintf("Envoy 1.%d, with which this release was tested", testedEnvoyMinor),

@@ -19,20 +19,14 @@ type KilledSidecar struct {
 type KilledSidecars []KilledSidecar
 
 // Examine implements [feature.Snapshot].
-func (killed KilledSidecars) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{
-		Name:    "memory of Envoys",
-		Area:    feature.Clients,
-		Skipped: len(facts.XDSClients) == 0,
-	}
+func (killed KilledSidecars) Examine(facts *feature.Facts) (out []feature.Problem) {
 	workloads := feature.Workloads{Facts: facts}
 	for _, sidecar := range killed {
-		if p, isRecent := feature.OutOfMemory(sidecar.At, facts.Now); isRecent {
-			p.Subject = fmt.Sprintf("sidecar of %s on machine %q", workloadSubject(sidecar.Identity, sidecar.Address.String()), sidecar.Node)
-			p.Action = "give that machine, or the unit or container that runs the program, more memory; the kernel's log has the details"
-			p.Affects = workloads.Scope(sidecar.Identity, sidecar.Address)
-			e.Problems = append(e.Problems, p)
-		}
+		p := feature.OutOfMemory(sidecar.At)
+		p.Subject = fmt.Sprintf("sidecar of %s on machine %q", workloadSubject(sidecar.Identity, sidecar.Address.String()), sidecar.Node)
+		p.Action = "give that machine, or the unit or container that runs the program, more memory; the kernel's log has the details"
+		p.Affects = workloads.Scope(sidecar.Identity, sidecar.Address)
+		out = append(out, p)
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -14,41 +14,28 @@ import (
 )
 
 var (
-	codeXDSPort    = problem.Declare("xds-port", problem.Warning, "xDS port cannot be opened", "A replica cannot open its xDS port.")
-	codeXDSRefused = problem.Declare("xds-refused", problem.Error, "Client rejects its configuration",
-		"An [xDS client](../clients/grpc.md) rejects its configuration.")
-	codeXDSStalled = problem.Declare("xds-stalled", problem.Error, "Client no longer follows xDS",
-		"A gRPC program has [stopped following xDS](sidecars.md#when-an-xds-client-loses-its-replica).",
-		problem.Timeout)
-	codeXDSCertificateRejected = problem.Declare("xds-certificate-rejected", problem.Error, "Workload's certificate is rejected",
-		"The replicas reject a workload's certificate, for example because it has expired.",
-		problem.HurtsAsError)
-	codeXDSKept = problem.Declare("xds-kept", problem.Warning, "Client keeps old configuration",
-		"A client keeps part of its earlier configuration, because the replica [has no data of another "+
-			"region](sidecars.md#when-an-xds-client-loses-its-replica).")
-	codeXDSUnknown = problem.Declare("xds-unknown", problem.Info, "Client requests an unknown service",
-		"An xDS client requests a service or port that does not exist.")
+	codeXDSPort    = problem.Clients.Declare("xds-port", problem.Warning, "xDS port cannot be opened")
+	codeXDSRefused = problem.Clients.Declare("xds-refused", problem.Error, "Client rejects its configuration",
+		problem.See("../clients/grpc.md"))
+	codeXDSStalled = problem.Clients.Declare("xds-stalled", problem.Error, "Client no longer follows xDS",
+		problem.See("sidecars.md#when-an-xds-client-loses-its-replica"), problem.Follows(problem.PausedReplica))
+	codeXDSCertificateRejected = problem.Clients.Declare("xds-certificate-rejected", problem.Error, "Workload's certificate is rejected",
+		problem.Has(problem.HurtsAsError))
+	codeXDSKept = problem.Clients.Declare("xds-kept", problem.Warning, "Client keeps old configuration",
+		problem.See("sidecars.md#when-an-xds-client-loses-its-replica"))
+	codeXDSUnknown = problem.Clients.Declare("xds-unknown", problem.Info, "Client requests an unknown service")
 )
 
 // ServerSnapshot is the xDS port of a replica with its clients, at one moment.
 type ServerSnapshot struct{ XDS *pb.XDSServer }
 
-// Examine implements [feature.Snapshot].
-func (s *ServerSnapshot) Examine(facts *feature.Facts) []feature.Examination {
-	return []feature.Examination{{
-		Name:     "xDS and its clients",
-		Area:     feature.Clients,
-		Skipped:  s.XDS.GetAddress() == "",
-		Problems: feature.OfRegion(facts.Region).Cover(checkXDS(facts, s.XDS)),
-	}}
-}
-
-// checkXDS reports a failing xDS port, and clients of this replica that reject their configuration or
+// Examine reports a failing xDS port, and clients of this replica that reject their configuration or
 // request unknown services.
-func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem) {
+func (snapshot *ServerSnapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
+	server := snapshot.XDS
 	if server.GetError() != "" {
 		found, action, _ := strings.Cut(server.GetError(), "; ")
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeXDSPort, Subject: "replica " + facts.Replica,
+		out = append(out, feature.Problem{Code: codeXDSPort, Subject: "replica " + facts.Replica,
 			Expected: "the replica serves xDS",
 			Found:    "it " + found,
 			Action:   action})
@@ -58,7 +45,7 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 		address, _ := netip.ParseAddr(r.GetAddress()) // the replica wrote it
 		scope := workloads.Scope(r.GetIdentity(), address)
 		scope.Add(feature.OfRegion(facts.Region))
-		out = append(out, feature.Problem{Severity: feature.Error, Code: codeXDSCertificateRejected,
+		out = append(out, feature.Problem{Code: codeXDSCertificateRejected,
 			Subject:  workloadSubject(r.GetIdentity(), r.GetAddress()),
 			Affects:  scope,
 			Expected: "a certificate that the replicas accept",
@@ -80,7 +67,7 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 				if c.GetRole() == "ingress" {
 					advice = "check that Envoy may open the Gateway's ports, and can read its certificate files (docs/ingress/machines.md)"
 				}
-				out = append(out, feature.Problem{Severity: feature.Error, Code: codeXDSRefused, Subject: subject,
+				out = append(out, feature.Problem{Code: codeXDSRefused, Subject: subject,
 					Expected: "the client accepts its configuration",
 					Found: fmt.Sprintf("%q rejects %s %q, and keeps its previous configuration: %q",
 						c.GetUserAgent(), s.GetType(), s.GetRefused(), s.GetReason()),
@@ -89,21 +76,21 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 			}
 			switch s.GetState() {
 			case "stalled":
-				out = append(out, feature.Problem{Severity: feature.Error, Code: codeXDSStalled, Subject: subject,
+				out = append(out, feature.Problem{Code: codeXDSStalled, Subject: subject,
 					Expected: "the client watches every resource that its listener refers to",
 					Found: fmt.Sprintf("%q does not watch %q, so it ignores changes of endpoints and of allowed callers",
 						c.GetUserAgent(), s.GetAffected()),
 					Action: "grpc-go does this if its bootstrap has several entries in xds_servers. " +
 						"Restart the program with a new bootstrap from: federator xds bootstrap"})
 			case "kept":
-				out = append(out, feature.Problem{Severity: feature.Warning, Code: codeXDSKept, Subject: subject,
+				out = append(out, feature.Problem{Code: codeXDSKept, Subject: subject,
 					Expected: "the client has the replica's configuration",
 					Found: fmt.Sprintf("it keeps its earlier %s %q, because the replica has no data of another region yet",
 						s.GetType(), s.GetAffected()),
 					Action: "this ends when the replica has reached every region; see which one it lacks: federator status"})
 			}
 			if len(s.GetUnknown()) > 0 {
-				out = append(out, feature.Problem{Severity: feature.Info, Code: codeXDSUnknown, Subject: subject,
+				out = append(out, feature.Problem{Code: codeXDSUnknown, Subject: subject,
 					Expected: "the client requests NAME.NAMESPACE[:PORT] of an existing service",
 					Found:    fmt.Sprintf("it requests %q", s.GetUnknown()),
 					Action: "ignore this if the service will be exported soon; " +
@@ -111,7 +98,7 @@ func checkXDS(facts *feature.Facts, server *pb.XDSServer) (out []feature.Problem
 			}
 		}
 	}
-	return append(out, checkEnvoyVersions(facts.Replica, server.GetClients())...)
+	return feature.OfRegion(facts.Region).Cover(append(out, checkEnvoyVersions(facts.Replica, server.GetClients())...))
 }
 
 // scopeOfClient returns the replica's region, and the Gateway if the client is one of its Envoys.

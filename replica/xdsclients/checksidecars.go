@@ -15,12 +15,10 @@ const unregisteredWarnFor = 15 * time.Minute
 type LostSidecars []presence.Lost
 
 // Examine implements [feature.Snapshot].
-func (all LostSidecars) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "connections of sidecars", Area: feature.Clients, Skipped: len(facts.XDSClients) == 0}
+func (all LostSidecars) Examine(facts *feature.Facts) (out []feature.Problem) {
 	workloads := feature.Workloads{Facts: facts}
 	for _, s := range all {
 		p := feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeXDSClientLost,
 			Subject:  fmt.Sprintf("sidecar of %s on machine %q", workloadSubject(s.Identity, s.Address.String()), s.Name),
 			Expected: "a running sidecar is connected to a replica",
@@ -48,7 +46,7 @@ func (all LostSidecars) Examine(facts *feature.Facts) []feature.Examination {
 			}
 		}
 		p.Found += "; it keeps its last endpoints and policies, so its calls fail when servers move, and top and tap do not show them"
-		e.Problems = append(e.Problems, p)
+		out = append(out, p)
 	}
-	return []feature.Examination{e}
+	return out
 }

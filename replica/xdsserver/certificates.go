@@ -103,24 +103,21 @@ func (c *certificates) current(now time.Time) (out xdsclients.Certificates) {
 // through which other replicas ask whether a sidecar has connected here.
 func (p *Port) Feature() feature.Feature {
 	return feature.Feature{
-		Snapshot: func() feature.Snapshot { return lazySnapshot{p} },
+		Snapshot: feature.Check(p.examine).Snapshot,
 		Register: func(r grpc.ServiceRegistrar) {
 			presencepb.RegisterPresenceServer(r, presenceService{table: &p.Sidecars})
 		},
 	}
 }
 
-// lazySnapshot reads the clients only when it is examined, because the status does not need them.
-type lazySnapshot struct{ server *Port }
-
-func (l lazySnapshot) Examine(facts *feature.Facts) []feature.Examination {
-	killed := xdsclients.KilledSidecars(l.server.killedSidecars())
-	lost := xdsclients.LostSidecars(l.server.Sidecars.Lost())
+func (p *Port) examine(facts *feature.Facts) []feature.Problem {
+	killed := xdsclients.KilledSidecars(p.killedSidecars())
+	lost := xdsclients.LostSidecars(p.Sidecars.Lost())
 	return slices.Concat(
-		l.server.certificates.current(time.Now()).Examine(facts),
+		p.certificates.current(time.Now()).Examine(facts),
 		killed.Examine(facts),
 		lost.Examine(facts),
-		l.server.OverloadedEnvoys.Examine(facts),
-		l.server.SkippedProcessors.Examine(facts),
+		p.OverloadedEnvoys.Examine(facts),
+		p.SkippedProcessors.Examine(facts),
 	)
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/federator/federator/catalog"
@@ -17,9 +16,9 @@ import (
 
 // outage builds the input of FindCauses on the replica west-0. The account of each service has its name.
 type outage struct {
-	Examination
 	Circumstances
-	callees map[catalog.ServiceName][]Destination
+	problems []*pb.Problem
+	callees  map[catalog.ServiceName][]Destination
 }
 
 func inShop(name string) catalog.ServiceName {
@@ -28,7 +27,7 @@ func inShop(name string) catalog.ServiceName {
 
 func (o *outage) add(severity, code, subject string) *pb.Problem {
 	p := &pb.Problem{Severity: severity, Code: code, Subject: subject}
-	o.Check.Problems = append(o.Check.Problems, p)
+	o.problems = append(o.problems, p)
 	return p
 }
 
@@ -67,17 +66,37 @@ func (o *outage) findCauses(t *testing.T) (groups [][]string) {
 			return []catalog.ServiceName{name}
 		}}
 	}
-	slices.SortStableFunc(o.Check.Problems, CompareProblems)
-	o.FindCauses(o.Circumstances)
-	for _, p := range o.Check.GetProblems() {
+	listed := Abridge(FindCauses(o.problems, o.Circumstances))
+	for _, p := range listed {
 		if p.GetCausedBy() == "" {
 			groups = append(groups, nil)
 		} else if len(groups) == 0 || groups[len(groups)-1][0] != p.GetCausedBy() {
-			t.Fatalf("%v does not follow its cause in %v", p, o.Check.GetProblems())
+			t.Fatalf("%v does not follow its cause in %v", p, listed)
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], Label(p))
 	}
 	return groups
+}
+
+func numbered(format string, count int) (names []string) {
+	for i := range count {
+		names = append(names, fmt.Sprintf(format, i))
+	}
+	return names
+}
+
+func TestAbridgeKeepsTheEffectsOfSummarizedCauses(t *testing.T) {
+	o := &outage{callees: map[catalog.ServiceName][]Destination{}}
+	o.Traffic = map[Destination]Traffic{}
+	for _, name := range numbered("s%02d", 100) {
+		o.ofService("warning", "endpoint-failing", name)
+		o.ofService("warning", "latency-high", name)
+	}
+	groups := o.findCauses(t)
+	last := groups[len(groups)-1]
+	if len(groups) != MaxPerCode+1 || last[0] != "80 more (endpoint-failing)" || last[len(last)-1] != "60 more (latency-high)" {
+		t.Errorf("found %q", groups)
+	}
 }
 
 func TestFindCauses(t *testing.T) {
@@ -134,41 +153,30 @@ func TestFindCauses(t *testing.T) {
 			o.fails("b", "a", signals.ServerError, 30)
 			o.fails("a", "b", signals.ServerError, 30)
 		}, [][]string{{"b (requests-failing)", "a (requests-failing)"}}},
-		"an effect is summarized together with an unrelated problem": {func(o *outage) {
-			o.ofService("warning", "endpoint-failing", "a")
-			o.fails("user", "a", signals.ServerError, 30)
-			o.fails("user", "z", signals.ServerError, 30)
-			o.Unabridged = slices.Clone(o.Check.Problems)
-			more := &pb.Problem{Severity: "error", Code: "requests-failing", Subject: "2" + MoreSuffix, Services: []string{"shop/a", "shop/z"}}
-			o.Check.Problems = []*pb.Problem{o.Unabridged[0], more}
-		}, [][]string{{"1 more (requests-failing)"}, {"a (endpoint-failing)", "a (requests-failing)"}}},
-		"all summarized problems are listed after all": {func(o *outage) {
-			o.fails("user", "a", signals.ServerError, 30)
-			o.fails("a", "b", signals.ServerError, 30)
-			o.Unabridged = slices.Clone(o.Check.Problems)
-			o.Check.Problems = o.Check.Problems[:1]
-			o.add("error", "requests-failing", "1"+MoreSuffix)
-		}, [][]string{{"b (requests-failing)", "a (requests-failing)"}}},
 		"a summary of another replica": {func(o *outage) {
-			o.add("error", "requests-failing", "3"+MoreSuffix).Replicas = []string{"west-1"}
+			o.add("error", "requests-failing", "3"+moreSuffix).Replicas = []string{"west-1"}
 		}, [][]string{{"3 more (requests-failing)"}}},
-		"an effect has taken the place of an unrelated problem": {func(o *outage) {
-			o.ofService("warning", "endpoint-failing", "a")
-			o.fails("user", "a", signals.ServerError, 30)
+		"the effects of one outage do not crowd out another, and their cause is listed": {func(o *outage) {
+			for _, name := range numbered("a%02d", 30) {
+				o.fails("user", name, signals.ServerError, 30)
+				o.callees[inShop(name)] = []Destination{{Name: inShop("y")}}
+			}
+			o.fails("a00", "y", signals.ServerError, 30)
+			o.Traffic[Destination{Name: inShop("y")}].Recent.Outcomes[0].Caller = ""
 			o.fails("user", "z", signals.ServerError, 30)
-			o.Unabridged = slices.Clone(o.Check.Problems)
-			o.Check.Problems = o.Check.Problems[:2]
-		}, [][]string{{"a (endpoint-failing)", "a (requests-failing)"}, {"z (requests-failing)"}}},
-		"the cause is not among the listed problems": {func(o *outage) {
-			o.fails("user", "a", signals.ServerError, 30)
-			o.fails("a", "b", signals.ServerError, 30)
-			o.fails("b", "c", signals.ServerError, 30)
-			o.Unabridged = slices.Clone(o.Check.Problems)
-			more := proto.CloneOf(o.Check.Problems[1])
-			more.Subject = fmt.Sprint(2, MoreSuffix)
-			more.Services = []string{"shop/b", "shop/c"}
-			o.Check.Problems = []*pb.Problem{o.Unabridged[0], more}
-		}, [][]string{{"c (requests-failing)", "a (requests-failing)", "1 more (requests-failing)"}}},
+		}, [][]string{
+			slices.Concat([]string{"y (requests-failing)"}, numbered("a%02d (requests-failing)", MaxPerCode), []string{"10 more (requests-failing)"}),
+			{"z (requests-failing)"},
+		}},
+		"a replica cannot renew its certificate without a quorum": {func(o *outage) {
+			o.add("error", "certificate-expiring", "west-0").Regions = []string{"west"}
+			o.add("error", "quorum-lost", "west").Regions = []string{"west"}
+		}, [][]string{{"west (quorum-lost)", "west-0 (certificate-expiring)"}}},
+		"the pods of a cluster do not start": {func(o *outage) {
+			o.add("error", "agent-silent", "context a")
+			o.add("error", "replicas", "context a")
+			o.add("error", "pod", "context a")
+		}, [][]string{{"context a (pod)", "context a (agent-silent)", "context a (replicas)"}}},
 		"a lost region": {func(o *outage) {
 			o.Conditions.Reach["east"] = catalog.Out
 			o.add("error", "region-out", "east").Regions = []string{"east"}
@@ -180,7 +188,7 @@ func TestFindCauses(t *testing.T) {
 			o.locate("own-fault", map[string]catalog.Health{"east": down, "west": up})
 			o.fails("user", "own-fault", signals.ServerError, 30)
 		}, [][]string{
-			{"east (region-out)", "b (no-healthy-endpoint)", "b (requests-failing)", "a (requests-failing)", "east-1 (unowned-health)"},
+			{"east (region-out)", "b (no-healthy-endpoint)", "a (requests-failing)", "b (requests-failing)", "east-1 (unowned-health)"},
 			{"own-fault (requests-failing)"},
 		}},
 		"a paused replica": {func(o *outage) {
@@ -190,7 +198,7 @@ func TestFindCauses(t *testing.T) {
 			o.add("warning", "replica-dead", "replica west-0").Replicas = []string{"west-1"}
 			o.add("warning", "replica-dead", "replica west-2") // west-1 sees that too
 			o.add("error", "path-down", "long ago").Since = timestamppb.New(time.Unix(100, 0))
-			o.Check.Problems[5].Replicas = []string{"west-0"}
+			o.problems[5].Replicas = []string{"west-0"}
 		}, [][]string{
 			{"replica west-0 (replica-paused)", "west (isolated)", "replica west-0 (replica-dead)"},
 			{"long ago (path-down)"}, {"a (requests-failing)"}, {"replica west-2 (replica-dead)"},
@@ -209,7 +217,8 @@ func TestFindCauses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := &outage{callees: map[catalog.ServiceName][]Destination{}}
-			o.Examination = Examination{Check: &pb.CheckResponse{}, Traffic: map[Destination]Traffic{}, Clusters: map[string]string{"east-1": "east"}}
+			o.Traffic = map[Destination]Traffic{}
+			o.Clusters = map[string]string{"east-1": "east"}
 			o.Replicas = []string{"west-0", "west-1"}
 			o.Conditions = &catalog.Conditions{Region: "west", Reach: map[string]catalog.Reach{}}
 			c.build(o)

@@ -1,4 +1,7 @@
 package health_test
 
-// The ranks and causes of problems are in their declarations, which the replica's packages have.
-import _ "github.com/federator/federator/replica"
+// The ranks and causes of problems are in their declarations, which other packages have.
+import (
+	_ "github.com/federator/federator/install"
+	_ "github.com/federator/federator/replica"
+)

@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -59,8 +58,7 @@ func (r *Result) addProblems(e *Examination) {
 	for _, p := range e.Check.GetProblems() {
 		r.Federation = r.Federation.With(ReasonOf(p))
 	}
-	// The answer of check adds the problems of the other replicas. A part lists each code once.
-	for _, p := range slices.Concat(e.Unabridged, e.Check.GetProblems()) {
+	for _, p := range e.Unabridged { // a part lists each code once
 		r.mark(p, e.Clusters)
 	}
 }

@@ -14,7 +14,7 @@ type Examination struct {
 	Began time.Time
 	// Check is the answer of "federator check", which lists only the first problems of each code.
 	Check *pb.CheckResponse
-	// Unabridged has every problem that this replica found.
+	// Unabridged has every problem that this replica found, and those that the other replicas of its region have reported.
 	Unabridged []*pb.Problem
 	// Regions are the members of the federation, and Clusters has the region of each of their clusters.
 	Regions  []string

@@ -2,7 +2,6 @@ package health
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/federator/federator/federation/feature"
@@ -27,22 +26,18 @@ func idOf(p *pb.Problem) problemID { return problemID{p.GetCode(), p.GetSubject(
 
 // distinctProblems returns each problem of the replica and of its region once, in the order of [CompareProblems].
 func (e *Examination) distinctProblems() []*pb.Problem {
-	all := slices.Concat(e.Unabridged, e.Check.GetProblems())
-	slices.SortStableFunc(all, CompareProblems)
+	all := slices.SortedStableFunc(slices.Values(e.Unabridged), CompareProblems)
 	seen := map[problemID]bool{}
 	return slices.DeleteFunc(all, func(p *pb.Problem) bool {
 		repeated := seen[idOf(p)]
 		seen[idOf(p)] = true
-		return repeated || strings.HasSuffix(p.GetSubject(), MoreSuffix)
+		return repeated || isSummary(p)
 	})
 }
 
 func (e *Examination) warningsAndErrors() []*pb.Problem {
 	return slices.DeleteFunc(e.distinctProblems(), func(p *pb.Problem) bool { return p.GetSeverity() == feature.Info })
 }
-
-// MoreSuffix follows a number in the subject of a line that stands for further problems of its code.
-const MoreSuffix = " more"
 
 // history remembers when problems began and ended. The zero value is empty.
 type history struct {

@@ -11,22 +11,25 @@ import (
 )
 
 // HurtsUsers reports whether a problem makes calls fail or slow now. The others are risks, or faults of the control plane.
-func HurtsUsers(p *pb.Problem) bool { return hurts(p.GetSeverity(), p.GetCode()) }
-
-func hurts(severity, code string) bool {
-	return severity == feature.Error && problem.Has(code, problem.HurtsAsError) ||
-		severity != feature.Info && problem.Has(code, problem.HurtsAsWarning)
+func HurtsUsers(p *pb.Problem) bool {
+	switch problem.Lookup(p.GetCode()).Impact {
+	case problem.HurtsAsError:
+		return p.GetSeverity() == feature.Error
+	case problem.HurtsAsWarning:
+		return p.GetSeverity() != feature.Info
+	}
+	return false
 }
 
-// Rank is lower for a problem that needs attention sooner. Those that hurt users come first, and then the severity decides.
-// A replica that keeps being paused comes even before those, because nothing else that it finds is certain.
-func Rank(severity, code string) int {
-	if code == pausedCode && severity == feature.Warning {
+// rankOf is lower for a problem that needs attention sooner. Those that hurt users come first, and then the severity decides.
+// A warning that makes all other findings uncertain comes even before those.
+func rankOf(p *pb.Problem) int {
+	if p.GetSeverity() == feature.Warning && problem.Lookup(p.GetCode()).Impact == problem.Misleads {
 		return -1
 	}
 	severities := []string{feature.Error, feature.Warning, feature.Info}
-	rank := slices.Index(severities, severity)
-	if !hurts(severity, code) {
+	rank := slices.Index(severities, p.GetSeverity())
+	if !HurtsUsers(p) {
 		rank += len(severities)
 	}
 	return rank
@@ -34,6 +37,5 @@ func Rank(severity, code string) int {
 
 // CompareProblems is the order in which every view lists problems.
 func CompareProblems(a, b *pb.Problem) int {
-	byRank := cmp.Compare(Rank(a.GetSeverity(), a.GetCode()), Rank(b.GetSeverity(), b.GetCode()))
-	return cmp.Or(byRank, strings.Compare(a.GetCode(), b.GetCode()))
+	return cmp.Or(cmp.Compare(rankOf(a), rankOf(b)), strings.Compare(a.GetCode(), b.GetCode()), strings.Compare(a.GetSubject(), b.GetSubject()))
 }

@@ -143,8 +143,8 @@ func TestTheHistoryHasWhatHappenedWhileNobodyAsked(t *testing.T) {
 		start := time.Now()
 		disk := func(severity string) *pb.Problem { return &pb.Problem{Severity: severity, Code: "disk"} }
 		for _, found := range [][]*pb.Problem{
-			{disk("warning"), {Severity: "info", Code: "dns-off"}},
-			{disk("error"), {Severity: "error", Code: "disk", Subject: "3" + MoreSuffix}},
+			{disk("warning"), {Severity: "info", Code: "policy-unused"}},
+			{disk("error"), {Severity: "error", Code: "disk", Subject: "3" + moreSuffix}},
 			{disk("warning")},
 			nil,
 			{disk("warning")},
@@ -175,7 +175,7 @@ func TestProblemsThatHurtUsersComeFirst(t *testing.T) {
 		{Severity: "warning", Code: "requests-failing"},
 		{Severity: "error", Code: "disk"},
 		{Severity: "warning", Code: "route-without-backend"},
-		{Severity: "info", Code: "dns-off"},
+		{Severity: "info", Code: "policy-unused"},
 	}
 	found := slices.Clone(want)
 	slices.Reverse(found)

@@ -10,9 +10,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeLatencyHigh = problem.Declare("latency-high", problem.Warning, "Latency is too high",
-	"The 99th percentile of a service's latency is above [its objective](../operate/observe.md#objectives).",
-	problem.HurtsAsWarning, problem.Symptom)
+var codeLatencyHigh = problem.Traffic.Declare("latency-high", problem.Warning, "Latency is above its objective",
+	problem.See("../operate/observe.md#objectives"), problem.Has(problem.HurtsAsWarning), problem.Follows(problem.FailedCalls...))
 
 // totalPercent is the share of failed calls from which a failure is total.
 const totalPercent = 90
@@ -73,9 +72,7 @@ func checkLatency(to Destination, t Traffic) []feature.Problem {
 		return nil
 	}
 	return []feature.Problem{{
-		Severity: feature.Warning,
 		Code:     codeLatencyHigh,
-		Subject:  "service " + to.Name.String(),
 		Affects:  feature.OfService(to.Name),
 		Expected: fmt.Sprintf("99%% of its requests are answered within %s, which is its objective", limit),
 		Found: fmt.Sprintf("its requests are slow: the 99th percentile of their latency is %s, and the median %s",

@@ -13,13 +13,11 @@ import (
 	"github.com/federator/federator/signals"
 )
 
-var codeCallsDenied = problem.Declare("calls-denied", problem.Warning, "Calls are denied",
-	"An access policy, a strict port or an egress policy [keeps refusing](signals.md#refusals) a caller.",
-	problem.HurtsAsWarning, problem.CountsCalls)
+var codeCallsDenied = problem.Traffic.Declare("calls-denied", problem.Warning, "Calls are denied",
+	problem.See("signals.md#refusals"), problem.Has(problem.HurtsAsWarning))
 
-var codeCallsRateLimited = problem.Declare("calls-rate-limited", problem.Warning, "Calls are rate-limited",
-	"A rate limit of a TrafficPolicy [keeps refusing](signals.md#refusals) a caller.",
-	problem.HurtsAsWarning, problem.CountsCalls)
+var codeCallsRateLimited = problem.Traffic.Declare("calls-rate-limited", problem.Warning, "Calls are rate-limited",
+	problem.See("signals.md#refusals"), problem.Has(problem.HurtsAsWarning))
 
 // minRefusals is how many of a caller's recent calls must have been refused.
 const minRefusals = 3
@@ -40,7 +38,7 @@ func refusals(to Destination, recent Recent) (out []feature.Problem) {
 }
 
 // refusal returns a problem without its code. It names the caller and the rule with the most refusals.
-func refusal(to Destination, code problem.Code, outcomes []Outcome) (feature.Problem, bool) {
+func refusal(to Destination, code *problem.Kind, outcomes []Outcome) (feature.Problem, bool) {
 	leading := mostFrequent(outcomes, func(o Outcome) Outcome {
 		return Outcome{Cause: o.Cause, Rule: o.Rule, Caller: o.Caller, ClientRegion: o.ClientRegion, TCP: o.TCP}
 	})

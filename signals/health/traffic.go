@@ -12,12 +12,12 @@ import (
 )
 
 var (
-	codeRequestsFailing = problem.Declare("requests-failing", problem.Error|problem.Warning, "Requests are failing",
-		"Clients report that more requests to a service fail than [its objective](../operate/observe.md#objectives) allows.",
-		problem.HurtsAsWarning, problem.Symptom, problem.CountsCalls)
-	codeConnectionsFailing = problem.Declare("connections-failing", problem.Error|problem.Warning, "Connections are failing",
-		"Like `requests-failing`, for TCP connections.",
-		problem.HurtsAsWarning, problem.Symptom, problem.CountsCalls)
+	codeRequestsFailing = problem.Traffic.Declare("requests-failing", problem.Error|problem.Warning, "Requests are failing",
+		problem.See("../operate/observe.md#objectives"), problem.Has(problem.HurtsAsWarning),
+		problem.Follows(problem.FailedCalls...))
+	codeConnectionsFailing = problem.Traffic.Declare("connections-failing", problem.Error|problem.Warning, "Connections are failing",
+		problem.See("../operate/observe.md#objectives"), problem.Has(problem.HurtsAsWarning),
+		problem.Follows(problem.FailedCalls...))
 )
 
 // The minimums keep a single failure of a service with little traffic from being reported.
@@ -32,7 +32,7 @@ const (
 
 // measure is one way in which the traffic to a destination can fail.
 type measure struct {
-	code problem.Code
+	code *problem.Kind
 	what string
 	// percent is the share of the attempts that may fail.
 	percent float64
@@ -147,7 +147,7 @@ func (m measure) problem(to Destination, period Recent, outcomes []Outcome) feat
 	return p
 }
 
-func problemOf(to Destination, code problem.Code) feature.Problem {
+func problemOf(to Destination, code *problem.Kind) feature.Problem {
 	p := feature.Problem{Severity: feature.Warning, Code: code, Subject: "service " + to.Name.String(), Affects: feature.OfService(to.Name)}
 	if to.External {
 		p.Subject = "external " + p.Subject
@@ -175,9 +175,8 @@ func checkOwnAnswers(to Destination, t Traffic) []feature.Problem {
 	}}
 }
 
-var codeRequestsRejected = problem.Declare("requests-rejected", problem.Warning|problem.Info, "Service rejects nearly all requests",
-	"A service answers nearly all its requests with a 4xx status.",
-	problem.HurtsAsWarning)
+var codeRequestsRejected = problem.Traffic.Declare("requests-rejected", problem.Warning|problem.Info,
+	"Service rejects nearly all requests", problem.Has(problem.HurtsAsWarning))
 
 // minRejected is how many recent requests must have got a 4xx status from the server.
 const minRejected = 20

@@ -17,10 +17,8 @@ import (
 	"github.com/federator/federator/signals"
 )
 
-var codeCallerFault = problem.Declare("caller-fault", problem.Warning, "Calls fail on the caller's side",
-	"A caller [asks for a name or a port that does not exist](signals.md#faults-of-the-caller), speaks the wrong protocol, or has a "+
-		"starved Envoy.",
-	problem.HurtsAsWarning)
+var codeCallerFault = problem.Traffic.Declare("caller-fault", problem.Warning, "Calls fail on the caller's side",
+	problem.See("signals.md#faults-of-the-caller"), problem.Has(problem.HurtsAsWarning))
 
 // minFaults is how many recent calls of a caller to a service must have failed.
 const minFaults = 3
@@ -63,15 +61,13 @@ func (s *Store) CallerFaults() (faults []Fault) {
 	return faults
 }
 
-// CallerSnapshot reads the faults only when it is examined.
-type CallerSnapshot struct{ Faults func() []Fault }
+// Faults are those of all callers.
+type Faults []Fault
 
 // Examine implements [feature.Snapshot]. It has one problem for each caller and service, about the most frequent fault.
-func (s CallerSnapshot) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "calls that fail on the caller's side", Area: feature.Services, Skipped: true}
-	faults := s.Faults()
+func (faults Faults) Examine(facts *feature.Facts) (out []feature.Problem) {
 	if len(faults) == 0 {
-		return []feature.Examination{e}
+		return out
 	}
 	services := map[string]*catalog.Service{}
 	for _, service := range facts.Services {
@@ -90,10 +86,10 @@ func (s CallerSnapshot) Examine(facts *feature.Facts) []feature.Examination {
 		}
 		if total >= minFaults {
 			leading := slices.MaxFunc(bySubject[subject], func(a, b Fault) int { return cmp.Compare(a.Count, b.Count) })
-			e.Problems = append(e.Problems, leading.problem(total-leading.Count, services))
+			out = append(out, leading.problem(total-leading.Count, services))
 		}
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 // askedService reads an unknown name, and returns NAMESPACE/NAME. isWellFormed is false if it is the host name of no service.
@@ -120,7 +116,6 @@ func (f Fault) subject() string {
 
 func (f Fault) problem(others uint64, services map[string]*catalog.Service) feature.Problem {
 	p := feature.Problem{
-		Severity: feature.Warning,
 		Code:     codeCallerFault,
 		Subject:  f.subject(),
 		Expected: "a caller uses a name, a port and a protocol that exist, through a working Envoy",

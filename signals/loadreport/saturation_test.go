@@ -29,7 +29,7 @@ func (n *network) expectProblems(want string) {
 	n.t.Helper()
 	for name, x := range n.replicas {
 		var codes []string
-		for _, p := range x.Feature().Snapshot().Examine(nil)[0].Problems {
+		for _, p := range x.Feature().Snapshot().Examine(nil) {
 			codes = append(codes, p.Code.String())
 		}
 		if fmt.Sprint(codes) != want {

@@ -13,15 +13,12 @@ import (
 )
 
 var (
-	codeRequestsHanging = problem.Declare("requests-hanging", problem.Warning, "Requests are hanging",
-		"Requests wait for a server that [has stopped answering](signals.md#hanging-servers).",
-		problem.HurtsAsWarning, problem.Symptom)
-	codeBreakerSaturated = problem.Declare("breaker-saturated", problem.Warning, "Circuit breaker is nearly full",
-		"A client steadily uses 80 % or more of a limit of its [circuit breaker](signals.md#saturation).",
-		problem.Symptom)
-	codeBreakerOverflowing = problem.Declare("breaker-overflowing", problem.Warning, "Circuit breaker refuses requests",
-		"A [circuit breaker](signals.md#saturation) keeps refusing requests or connections.",
-		problem.HurtsAsWarning, problem.Symptom)
+	codeRequestsHanging = problem.Traffic.Declare("requests-hanging", problem.Warning, "Requests are hanging",
+		problem.See("signals.md#hanging-servers"), problem.Has(problem.HurtsAsWarning), problem.Follows(problem.FailedCalls...))
+	codeBreakerSaturated = problem.Traffic.Declare("breaker-saturated", problem.Warning, "Circuit breaker is nearly full",
+		problem.See("signals.md#saturation"), problem.Follows(problem.FailedCalls...))
+	codeBreakerOverflowing = problem.Traffic.Declare("breaker-overflowing", problem.Warning, "Circuit breaker refuses requests",
+		problem.See("signals.md#saturation"), problem.Has(problem.HurtsAsWarning), problem.Follows(problem.FailedCalls...))
 )
 
 const (
@@ -96,28 +93,26 @@ func (s *Strain) addRecent(k Key, one signals.Saturation) {
 	}
 }
 
-// SaturationSnapshot reads the strains only when it is examined, because the status does not need them.
-type SaturationSnapshot struct{ Strains func() []Strain }
+// Strains are those of all destinations.
+type Strains []Strain
 
 // Examine implements [feature.Snapshot]. No problem is an error, because any workload can lie in its reports.
-func (s SaturationSnapshot) Examine(*feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "waiting requests and circuit breakers", Area: feature.Services, Skipped: true}
-	for _, strain := range s.Strains() {
+func (strains Strains) Examine(*feature.Facts) (out []feature.Problem) {
+	for _, strain := range strains {
 		if strain.Recent.MostHanging > 0 {
-			e.Problems = append(e.Problems, strain.about(strain.hanging()))
+			out = append(out, strain.about(strain.hanging()))
 		}
 		if strain.Overflows >= minOverflows {
-			e.Problems = append(e.Problems, strain.about(strain.overflowing()))
+			out = append(out, strain.about(strain.overflowing()))
 		} else if strain.Saturated >= steadily {
-			e.Problems = append(e.Problems, strain.about(strain.saturated()))
+			out = append(out, strain.about(strain.saturated()))
 		}
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 // about completes a problem of the destination.
 func (s *Strain) about(p feature.Problem) feature.Problem {
-	p.Severity = feature.Warning
 	p.Subject = "service " + s.Service.String()
 	p.Affects = feature.OfService(s.Service)
 	if s.Kind == signals.External {

@@ -14,7 +14,7 @@ import (
 // findings returns the severities and codes of the problems of a replica's traffic.
 func findings(x *Service, expected health.Expectation) (found string) {
 	for _, p := range health.CheckTraffic(x.Store.TrafficAgainst(func(catalog.ServiceName) health.Expectation { return expected })) {
-		found += "[" + p.Severity + " " + p.Code.String() + "]"
+		found += "[" + p.Proto().GetSeverity() + " " + p.Code.String() + "]"
 	}
 	return found
 }

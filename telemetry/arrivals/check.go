@@ -17,8 +17,8 @@ import (
 	"github.com/federator/federator/source/setmerge"
 )
 
-var codeStillCalled = problem.Declare("still-called", problem.Warning, "Clients call a withdrawn endpoint",
-	"A client [keeps calling](../clients/connections.md) an endpoint that is evacuated, drilled, in maintenance or unhealthy.")
+var codeStillCalled = problem.Traffic.Declare("still-called", problem.Warning, "Clients call a withdrawn endpoint",
+	problem.See("../clients/connections.md"))
 
 // reportAfter is how long after a withdrawal a call is a problem.
 const reportAfter = Settle + 4*time.Second
@@ -48,8 +48,7 @@ func mayHaveWithdrawn(c *catalog.Catalog, region string) bool {
 }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "callers of withdrawn endpoints", Area: feature.Clients, Skipped: len(s.Withdrawn) == 0}
+func (s *Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	byService := map[string][]*arrivalspb.Endpoint{}
 	for _, endpoint := range s.Withdrawn {
 		byService[endpoint.Service] = append(byService[endpoint.Service], endpoint)
@@ -71,15 +70,13 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		}
 		slices.Sort(found)
 		slices.Sort(advice)
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeStillCalled,
-			Subject:  "service " + service.Name.String(),
 			Expected: "clients leave an endpoint that is withdrawn",
 			Found:    strings.Join(brief.Most(found, feature.MaxListed), "; "),
 			Action:   strings.Join(brief.Most(slices.Compact(advice), feature.MaxListed), "; "),
 			Affects:  feature.OfService(service.Name),
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -190,7 +190,7 @@ func decodeCalls(list *whatifpb.CallList, region string) (calls []Call) {
 type callSource struct{ service *Service }
 
 // Examine implements [feature.Snapshot]. It finds nothing by itself.
-func (callSource) Examine(*feature.Facts) []feature.Examination { return nil }
+func (callSource) Examine(*feature.Facts) []feature.Problem { return nil }
 
 // Calls implements [health.CallSource].
 func (s callSource) Calls(ctx context.Context) health.Calls {

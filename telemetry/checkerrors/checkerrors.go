@@ -55,7 +55,7 @@ func (x *Service) Feature() feature.Feature {
 }
 
 // Examine implements [feature.Snapshot]. It finds nothing.
-func (x *Service) Examine(*feature.Facts) []feature.Examination { return nil }
+func (x *Service) Examine(*feature.Facts) []feature.Problem { return nil }
 
 // List implements [checkerrorspb.CheckErrorsServer].
 func (x *Service) List(_ context.Context, r *checkerrorspb.ListRequest) (*checkerrorspb.ErrorList, error) {

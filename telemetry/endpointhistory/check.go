@@ -13,13 +13,11 @@ import (
 	"github.com/federator/federator/internal/wait"
 )
 
-var codeEndpointFlapping = problem.Declare("endpoint-flapping", problem.Warning, "Some endpoints keep failing and coming back",
-	"An endpoint [has failed or crashed, and come back](../operate/observe.md#find-the-endpoint-that-fails), twice within a minute or three "+
-		"times within five.",
-	problem.ServerFault)
+var codeEndpointFlapping = problem.Services.Declare("endpoint-flapping", problem.Warning, "Some endpoints keep failing and coming back",
+	problem.See("../operate/observe.md#find-the-endpoint-that-fails"))
 
 // Examine implements [feature.Snapshot].
-func (h *History) Examine(facts *feature.Facts) []feature.Examination {
+func (h *History) Examine(facts *feature.Facts) (out []feature.Problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.sweep(facts.Now)
@@ -39,13 +37,10 @@ func (h *History) Examine(facts *feature.Facts) []feature.Examination {
 		texts[key.Service] = append(texts[key.Service], fmt.Sprintf("%s in cluster %s has %s %d times", o.address, key.Cluster, what, o.count))
 		since[key.Service] = wait.Earliest(since[key.Service], o.since)
 	}
-	e := feature.Examination{Name: "endpoints that flap", Area: feature.Services, Skipped: true}
 	for _, name := range slices.SortedFunc(maps.Keys(texts), catalog.ServiceName.Compare) {
 		slices.Sort(texts[name])
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeEndpointFlapping,
-			Subject:  "service " + name.String(),
 			Affects:  feature.OfService(name),
 			Expected: "its endpoints stay up",
 			Found:    "the endpoint " + brief.List(texts[name], feature.MaxListed),
@@ -54,5 +49,5 @@ func (h *History) Examine(facts *feature.Facts) []feature.Examination {
 			Since: since[name],
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

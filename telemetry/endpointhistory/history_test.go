@@ -35,7 +35,7 @@ func crash(h *History, i int, now time.Time) {
 }
 
 func found(h *History, now time.Time) (text string) {
-	for _, p := range h.Examine(&feature.Facts{Now: now})[0].Problems {
+	for _, p := range h.Examine(&feature.Facts{Now: now}) {
 		text += p.Found
 	}
 	return text

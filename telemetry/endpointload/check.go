@@ -16,7 +16,7 @@ import (
 type investigator struct{ *Service }
 
 // Examine implements [feature.Snapshot] with the counts of this replica's Envoys.
-func (i investigator) Examine(facts *feature.Facts) []feature.Examination {
+func (i investigator) Examine(facts *feature.Facts) []feature.Problem {
 	return i.findings(i.ofReplica(firstServices(i.Counter.failing(time.Now()))), nil).Examine(facts)
 }
 

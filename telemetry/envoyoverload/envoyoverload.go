@@ -16,8 +16,8 @@ import (
 	"github.com/federator/federator/signals"
 )
 
-var codeEnvoyOverloaded = problem.Declare("envoy-overloaded", problem.Warning, "Sidecar or gateway is overloaded",
-	"New connections reach a sidecar or a gateway [faster than its CPU serves them](proxies.md#overload).")
+var codeEnvoyOverloaded = problem.Traffic.Declare("envoy-overloaded", problem.Warning, "Sidecar or gateway is overloaded",
+	problem.See("proxies.md#overload"))
 
 const (
 	// listedFor lasts until an Envoy's next report, even if that is somewhat late.
@@ -66,12 +66,10 @@ func (t *Table) current(now time.Time) []Envoy {
 }
 
 // Examine implements [feature.Snapshot]. The problem is only a warning, because any workload can lie in its reports.
-func (t *Table) Examine(facts *feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "load of sidecars and gateways", Area: feature.Clients, Skipped: true}
+func (t *Table) Examine(facts *feature.Facts) (out []feature.Problem) {
 	workloads := feature.Workloads{Facts: facts}
 	for _, envoy := range t.current(facts.Now) {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeEnvoyOverloaded,
 			Subject:  fmt.Sprintf("Envoy of workload %s at %s", envoy.Identity, envoy.Address),
 			Expected: "it serves new connections as fast as they arrive",
@@ -81,5 +79,5 @@ func (t *Table) Examine(facts *feature.Facts) []feature.Examination {
 			Affects: workloads.Scope(envoy.Identity, envoy.Address),
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeProcessorSkipped = problem.Declare("processor-skipped", problem.Warning, "Requests skip their external processor",
-	"An [external processor](../ingress/edge-policies.md#extend-the-gateway) has failed within the last minute, and `failOpen` has let requests pass without it.")
+var codeProcessorSkipped = problem.Traffic.Declare("processor-skipped", problem.Warning, "Requests skip their external processor",
+	problem.See("../ingress/edge-policies.md#extend-the-gateway"))
 
 const listedFor = time.Minute
 
@@ -47,11 +47,9 @@ func (t *Table) Current(now time.Time) []string {
 }
 
 // Examine implements [feature.Snapshot].
-func (t *Table) Examine(facts *feature.Facts) []feature.Examination {
-	var problems []feature.Problem
+func (t *Table) Examine(facts *feature.Facts) (problems []feature.Problem) {
 	for _, processor := range t.Current(facts.Now) {
 		problems = append(problems, feature.Problem{
-			Severity: feature.Warning,
 			Code:     codeProcessorSkipped,
 			Subject:  processor,
 			Expected: "the processor sees every request",
@@ -60,8 +58,5 @@ func (t *Table) Examine(facts *feature.Facts) []feature.Examination {
 			Affects:  feature.OfRegion(facts.Region),
 		})
 	}
-	if problems == nil {
-		return nil
-	}
-	return []feature.Examination{{Name: "external processors", Area: feature.Services, Problems: problems}}
+	return problems
 }

@@ -19,10 +19,9 @@ import (
 	"github.com/federator/federator/signals/health"
 )
 
-var codeLookupsFailing = problem.Declare("lookups-failing", problem.Warning, "Clients ask for a name in vain",
-	"DNS clients [keep asking](../operate/troubleshoot.md#a-name-does-not-resolve) for a service that is withdrawn, misspelled, or has no "+
-		"address for them.",
-	problem.HurtsAsWarning, problem.Symptom)
+var codeLookupsFailing = problem.Traffic.Declare("lookups-failing", problem.Warning, "DNS clients keep getting no address",
+	problem.See("../operate/troubleshoot.md#a-name-does-not-resolve"), problem.Has(problem.HurtsAsWarning),
+	problem.Follows(problem.FailedCalls...))
 
 const (
 	// Clients keep asking if minFailures lookups have failed over at least minSpan, the last of them within maxPause.
@@ -66,7 +65,7 @@ func (s *Snapshot) IsLookedUp(name catalog.ServiceName) bool {
 }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Problem {
 	own := s.Own()
 	j := judge{Facts: facts, Snapshot: s, answered: map[catalog.ServiceName]uint64{}}
 	for _, row := range own.Rows {
@@ -87,18 +86,13 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 	problems := map[string]feature.Problem{}
 	for _, row := range slices.Backward(rows[:min(len(rows), maxJudged)]) { // of several with one subject, the most frequent stays
 		if p := j.explain(row); p.Found != "" {
-			p.Severity = feature.Warning
 			p.Code = codeLookupsFailing
 			p.Expected = "the names that clients keep looking up have addresses"
 			p.Found = fmt.Sprintf("%d lookups from %s got no address in the last minute: %s", row.Counts.Failed(), row.Client.Region, p.Found)
 			problems[p.Subject] = p
 		}
 	}
-	e := feature.Examination{Name: "lookups of DNS clients", Area: feature.Clients, Skipped: len(own.Rows) == 0}
-	for _, subject := range slices.Sorted(maps.Keys(problems)) {
-		e.Problems = append(e.Problems, problems[subject])
-	}
-	return []feature.Examination{e}
+	return slices.Collect(maps.Values(problems))
 }
 
 type judge struct {
@@ -180,7 +174,6 @@ func (j *judge) missing(row counter.Row, name catalog.ServiceName) feature.Probl
 			return feature.Problem{}
 		}
 		return feature.Problem{
-			Subject: "service " + name.String(),
 			Affects: feature.OfService(name),
 			Found:   "it " + how,
 			Action:  "if that was not intended, publish the service again; otherwise stop its clients, or give them another name",
@@ -210,7 +203,6 @@ func (j *judge) withoutAddress(s *catalog.Service, client catalog.Locality) feat
 		return feature.Problem{}
 	}
 	p := feature.Problem{
-		Subject: "service " + s.Name.String(),
 		Affects: feature.OfService(s.Name),
 		Found:   "none of its endpoints may serve them",
 		Action:  fmt.Sprintf("see why each is left out: federator resolve %s --from %s", s.Name, client.Region),

@@ -42,7 +42,7 @@ func found(rows ...counter.Row) (text string) {
 	}}
 	service := &catalog.Service{Name: checkout, Ports: []catalog.Port{{Name: "http", Protocol: catalog.TCP, Number: 80}}}
 	facts := &feature.Facts{Now: noon, Members: []string{"west"}, Services: []*catalog.Service{service}, Conditions: &catalog.Conditions{}}
-	for _, p := range s.Examine(facts)[0].Problems {
+	for _, p := range s.Examine(facts) {
 		text += p.Found
 	}
 	return text

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -174,11 +175,15 @@ func (s *Stage) stopEvacuation(by *replica, region string) {
 
 func (s *Stage) noEvacuation() error {
 	for _, r := range s.Live("") {
-		found, err := problems(s.Ctx, r)
+		var status *pb.StatusResponse
+		err := r.Call(func(_ context.Context, agent pb.OperatorClient) (err error) {
+			status, err = agent.Status(s.Ctx, &pb.StatusRequest{})
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(found, func(p *pb.Problem) bool { return p.GetCode() == "evacuated" }) {
+		if len(status.GetEvacuations())+len(status.GetScopedEvacuations()) > 0 {
 			return fmt.Errorf("%s still reports it", r)
 		}
 	}

@@ -11,31 +11,22 @@ import (
 )
 
 var (
-	codeXDSNoLoadReports = problem.Declare("xds-no-load-reports", problem.Info, "Client sends no load reports",
-		"A service uses [failover on errors](../failover/policies.md#failover-on-errors), and an xDS client sends no [load "+
-			"reports](signals.md#load-reports).")
-	codeErrorFailover = problem.Declare("error-failover", problem.Warning, "Traffic has failed over because of errors",
-		"A locality fails too many requests, so [failover on errors](../failover/policies.md#failover-on-errors) moves its traffic.",
-		problem.OfEndpoints)
+	codeXDSNoLoadReports = problem.Failover.Declare("xds-no-load-reports", problem.Info, "Client sends no load reports",
+		problem.See("signals.md#load-reports"))
+	codeErrorFailover = problem.Failover.Declare("error-failover", problem.Warning, "Traffic has failed over because of errors",
+		problem.See("../failover/policies.md#failover-on-errors"), problem.Follows(problem.LostEndpoints))
 )
 
 // Snapshot is empty, because the services carry their breakers.
 type Snapshot struct{}
 
-// Examine implements [feature.Snapshot].
-func (Snapshot) Examine(f *feature.Facts) []feature.Examination {
-	return []feature.Examination{
-		{Name: "failover on errors", Area: feature.Services, Skipped: !usesErrorFailover(f), Problems: checkBreakers(f)},
-	}
-}
-
-// checkBreakers reports the localities that failover on errors takes traffic from, and the clients
+// Examine reports the localities that failover on errors takes traffic from, and the clients
 // of this replica whose errors it cannot see.
-func checkBreakers(f *feature.Facts) (out []feature.Problem) {
+func (Snapshot) Examine(f *feature.Facts) (out []feature.Problem) {
 	for _, s := range f.Services {
 		for region, decision := range s.Breakers {
 			for _, b := range decision.Breakers {
-				out = append(out, feature.Problem{Severity: feature.Warning, Code: codeErrorFailover, Since: b.Since,
+				out = append(out, feature.Problem{Code: codeErrorFailover, Since: b.Since,
 					Subject:  fmt.Sprintf("service %s in %s, for clients in %s", s.Name, b.Locality, region),
 					Affects:  feature.OfService(s.Name),
 					Expected: "an error rate like that of the other localities",
@@ -49,7 +40,7 @@ func checkBreakers(f *feature.Facts) (out []feature.Problem) {
 	}
 	for _, c := range f.XDSClients {
 		if c.GetLoadReports() == "no" && !isGateway(c.GetIdentity()) {
-			out = append(out, feature.Problem{Severity: feature.Info, Code: codeXDSNoLoadReports, Subject: fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress()),
+			out = append(out, feature.Problem{Code: codeXDSNoLoadReports, Subject: fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress()),
 				Expected: "load reports, which failover on errors depends on", Found: fmt.Sprintf("%q sends none, so its errors move no traffic", c.GetUserAgent()),
 				Action: "if it is an Envoy, restart it with a new bootstrap from: federator xds bootstrap --envoy"})
 		}

@@ -8,15 +8,14 @@ import (
 )
 
 var (
-	codeBundleStale = problem.Declare("bundle-stale", problem.Warning, "Trust bundle cannot be fetched",
-		"No region can fetch the bundle of [another trust domain](../mesh/trust-domains.md#outages-and-root-rotation).")
-	codeBundleExpires = problem.Declare("bundle-expires", problem.Error|problem.Warning, "Trust bundle expires soon or has expired",
-		"The last root of [another trust domain](../mesh/trust-domains.md#outages-and-root-rotation) expires within 30 days, or has expired.")
-	codeBundleForAll = problem.Declare("bundle-for-all", problem.Warning, "Every workload gets a partner's bundle",
-		"[Another trust domain](../mesh/trust-domains.md#fetch-a-partners-bundle) was added by release 0.7 or earlier without `--for`, "+
-			"so every workload still gets its bundle.")
-	codeBundleEndpoint = problem.Declare("bundle-endpoint", problem.Warning, "Bundle endpoint is down",
-		"A replica's [bundle endpoint](../mesh/trust-domains.md#serve-your-bundle) cannot listen, or has no valid certificate.")
+	codeBundleStale = problem.Trust.Declare("bundle-stale", problem.Warning, "Trust bundle cannot be fetched",
+		problem.See("../mesh/trust-domains.md#outages-and-root-rotation"))
+	codeBundleExpires = problem.Trust.Declare("bundle-expires", problem.Error|problem.Warning, "Trust bundle expires soon or has expired",
+		problem.See("../mesh/trust-domains.md#outages-and-root-rotation"))
+	codeBundleForAll = problem.Trust.Declare("bundle-for-all", problem.Warning, "Every workload gets a partner's bundle",
+		problem.See("../mesh/trust-domains.md#fetch-a-partners-bundle"))
+	codeBundleEndpoint = problem.Trust.Declare("bundle-endpoint", problem.Warning, "Bundle endpoint is down",
+		problem.See("../mesh/trust-domains.md#serve-your-bundle"))
 )
 
 // warnAhead is how long before a bundle expires check warns, if the bundle is not being refreshed.
@@ -28,19 +27,13 @@ type Snapshot struct {
 	EndpointFault error
 }
 
-// Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	return []feature.Examination{{Name: "other trust domains", Area: feature.TrustDomains, Problems: s.checkTrustDomains(facts)}}
-}
-
-// checkTrustDomains reports foreign bundles that are stale or expiring, and a failing bundle endpoint of this replica.
-func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Problem) {
+// Examine reports foreign bundles that are stale or expiring, and a failing bundle endpoint of this replica.
+func (s *Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	if s.EndpointFault != nil {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: codeBundleEndpoint, Subject: "region " + facts.Region,
+		out = append(out, feature.Problem{Code: codeBundleEndpoint, Affects: feature.OfRegion(facts.Region),
 			Expected: "the bundle endpoint is serving",
 			Found:    s.EndpointFault.Error(),
-			Action:   "check bundleEndpoint in the configuration of this replica",
-			Affects:  feature.OfRegion(facts.Region)})
+			Action:   "check bundleEndpoint in the configuration of this replica"})
 	}
 	for _, domain := range bundle.ForeignOf(facts.TrustDomain, facts.Objects, facts.Members) {
 		fetchError, since := domain.Fault()
@@ -48,14 +41,14 @@ func (s *Snapshot) checkTrustDomains(facts *feature.Facts) (out []feature.Proble
 		addAgain := "get the current bundle from the owners of that trust domain, and repeat federator trust-domain add " + domain.Name +
 			" --bundle FILE with its other flags"
 		if len(domain.Workloads) == 0 && !domain.AllByChoice {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeBundleForAll, Subject: subject,
+			out = append(out, feature.Problem{Code: codeBundleForAll, Subject: subject,
 				Expected: "a choice of the workloads that get its bundle",
 				Found:    "it was added without one, so every workload gets it",
 				Action: "repeat federator trust-domain add " + domain.Name +
 					" --for NAMESPACE/ACCOUNT with its other flags; to keep all workloads, pass '*' instead"})
 		}
 		if fetchError != "" {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeBundleStale, Subject: subject,
+			out = append(out, feature.Problem{Code: codeBundleStale, Subject: subject,
 				Expected: "a bundle from " + domain.Endpoint.URL,
 				Found:    fetchError,
 				Action: "check whether the endpoint is running and reachable; workloads keep the last bundle. " +

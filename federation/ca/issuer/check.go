@@ -15,23 +15,18 @@ import (
 )
 
 var (
-	codeCertificateMissing = problem.Declare("certificate-missing", problem.Error, "Replica has no certificate",
-		"A replica has no [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon).")
-	codeCertificateExpired = problem.Declare("certificate-expired", problem.Error, "Replica's certificate has expired",
-		"A replica's [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) has expired.")
-	codeCertificateExpiring = problem.Declare("certificate-expiring", problem.Warning, "Replica's certificate expires soon",
-		"A replica has not renewed its [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon), which expires soon.")
-	codeRenewalFailing = problem.Declare("renewal-failing", problem.Warning, "Certificate renewal fails",
-		"A replica cannot renew its [certificate](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon).")
-	codeIntermediateExpiring = problem.Declare("intermediate-expiring", problem.Error|problem.Warning, "Intermediate CA expires soon or has expired",
-		"A region's [intermediate CA](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) expires soon, or has expired.")
-	codeRootExpiring = problem.Declare("root-expiring", problem.Error|problem.Warning, "Root CA expires soon or has expired",
-		"The [root CA](../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon) expires soon, or has expired.")
-	codePodsUnattested = problem.Declare("pods-unattested", problem.Warning, "Pod tokens cannot be verified",
-		"The API server does not review the tokens of [pods](../mesh/identities.md#in-a-pod), so they get no certificates.")
-	codePodsUnsigned = problem.Declare("pods-unsigned", problem.Warning, "Pods get no certificates",
-		"A [pod certificate](../mesh/identities.md#from-the-kubelet) or the trust bundle cannot be written, or the region's CA expires within an "+
-			"hour.")
+	codeCertificateExpiring = problem.Trust.Declare("certificate-expiring", problem.Error|problem.Warning,
+		"Replica's certificate is not renewed",
+		problem.See("../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon"), problem.Follows(problem.NoLeader))
+	codeIntermediateExpiring = problem.Trust.Declare("intermediate-expiring", problem.Error|problem.Warning,
+		"Intermediate CA expires soon or has expired",
+		problem.See("../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon"))
+	codeRootExpiring = problem.Trust.Declare("root-expiring", problem.Error|problem.Warning, "Root CA expires soon or has expired",
+		problem.See("../operate/recover-replica.md#a-certificate-has-expired-or-expires-soon"))
+	codePodsUnattested = problem.Trust.Declare("pods-unattested", problem.Warning, "Pod tokens cannot be verified",
+		problem.See("../mesh/identities.md#in-a-pod"))
+	codePodsUnsigned = problem.Trust.Declare("pods-unsigned", problem.Warning, "Pods get no certificates",
+		problem.See("../mesh/identities.md#from-the-kubelet"))
 )
 
 // Snapshot is the state of the certificates of a replica, and of those of its cluster's pods, at one moment.
@@ -41,20 +36,15 @@ type Snapshot struct {
 	Chain []*x509.Certificate
 	CA    *pb.CAStatusResponse
 
-	InKubernetes bool
 	// These say why pods get no certificates: for their service account tokens, or through the kubelet.
 	AttestError, PodSigningError error
 	AttestSince, PodSigningSince time.Time
 }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Problem {
 	ofReplica := feature.OfRegion(facts.Region).Cover(s.checkCertificates(facts))
-	ofPods := feature.OfCluster(facts.Cluster).Cover(s.checkPods(facts))
-	return []feature.Examination{
-		{Name: "certificates", Area: feature.Certificates, Problems: ofReplica},
-		{Name: "certificates of pods", Area: feature.Certificates, Skipped: !s.InKubernetes, Problems: ofPods},
-	}
+	return append(ofReplica, feature.OfCluster(facts.Cluster).Cover(s.checkPods(facts))...)
 }
 
 // WriteStatus implements [feature.StatusWriter].
@@ -71,37 +61,33 @@ func (s *Snapshot) WriteStatus(facts *feature.Facts, status *pb.StatusResponse) 
 		out.LastError = s.Renewal.LastError.Error()
 	}
 	status.Certificate = out
+	if s.CA.GetPaused() {
+		note := "CA rotations are paused; to resume them, run in region " + s.CA.GetAuthorityRegion() + ": federator ca resume"
+		status.Notes = append(status.Notes, note)
+	}
 }
 
 // caNotice is how long before a CA certificate expires check warns. CAs with a short lifetime get a shorter notice.
 const caNotice = 30 * 24 * time.Hour
 
-func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
-	var out []feature.Problem
+func (s *Snapshot) checkCertificates(facts *feature.Facts) (out []feature.Problem) {
 	renewal := s.Renewal
 	left := renewal.NotAfter.Sub(facts.Now)
-	p := feature.Problem{Subject: "certificate of " + facts.Replica,
+	p := feature.Problem{Code: codeCertificateExpiring, Subject: "certificate of " + facts.Replica,
 		Expected: "the certificate is renewed after half of its lifetime",
 		Action: "make sure that a voter of the region is running and can unseal the CA; " +
 			"read the other problems and the agent's log. The replica retries automatically"}
 	switch {
 	case renewal.NotAfter.IsZero():
-		p.Severity = feature.Error
-		p.Code = codeCertificateMissing
 		p.Found = "the replica has none"
 	case left <= 0:
-		p.Severity = feature.Error
-		p.Code = codeCertificateExpired
 		p.Found = "expired " + brief.About(-left).String() + " ago"
 		p.Since = renewal.NotAfter
-	case left < renewal.Life/4:
-		p.Severity, p.Code, p.Found = feature.Warning, codeCertificateExpiring, brief.About(left).String()+" left"
-	case renewal.Failures > 0:
+	case left < renewal.Life/4 || renewal.Failures > 0:
 		p.Severity = feature.Warning
-		p.Code = codeRenewalFailing
 		p.Found = fmt.Sprintf("%d attempts failed, %s left", renewal.Failures, brief.About(left))
 	}
-	if p.Code != (problem.Code{}) {
+	if p.Found != "" {
 		if renewal.LastError != nil {
 			p.Found += ": " + renewal.LastError.Error()
 		}
@@ -117,7 +103,7 @@ func (s *Snapshot) checkCertificates(facts *feature.Facts) []feature.Problem {
 }
 
 // checkCA reports a CA that expires soon. With less than overdueBelow left, a rotation should already have replaced it.
-func checkCA(facts *feature.Facts, code problem.Code, name string, until time.Time, overdueBelow time.Duration) []feature.Problem {
+func checkCA(facts *feature.Facts, code *problem.Kind, name string, until time.Time, overdueBelow time.Duration) []feature.Problem {
 	left := until.Sub(facts.Now)
 	notice := min(caNotice, cmp.Or(overdueBelow, caNotice))
 	if left > notice {
@@ -138,7 +124,7 @@ func checkCA(facts *feature.Facts, code problem.Code, name string, until time.Ti
 // checkPods reports why the pods of this replica's cluster get no certificates.
 func (s *Snapshot) checkPods(facts *feature.Facts) (out []feature.Problem) {
 	if s.PodSigningError != nil {
-		out = append(out, feature.Problem{Severity: feature.Warning, Code: codePodsUnsigned, Subject: "pods of cluster " + facts.Cluster,
+		out = append(out, feature.Problem{Code: codePodsUnsigned, Subject: "pods of cluster " + facts.Cluster,
 			Expected: "pod certificates and their trust bundle",
 			Found:    s.PodSigningError.Error(),
 			Action:   unsignedRemedy(s.PodSigningError),
@@ -147,7 +133,7 @@ func (s *Snapshot) checkPods(facts *feature.Facts) (out []feature.Problem) {
 	if s.AttestError == nil {
 		return out
 	}
-	return append(out, feature.Problem{Severity: feature.Warning, Code: codePodsUnattested, Subject: "pods of cluster " + facts.Cluster,
+	return append(out, feature.Problem{Code: codePodsUnattested, Subject: "pods of cluster " + facts.Cluster,
 		Expected: "the API server reviews the service account tokens of pods",
 		Found:    s.AttestError.Error(),
 		Action: "check the API server, and that federator's service account may create TokenReviews; pods retry automatically, " +

@@ -14,19 +14,16 @@ import (
 )
 
 var (
-	codeRotationWaits = problem.Declare("rotation-waits", problem.Warning|problem.Info, "CA rotation is blocked",
-		"[A rotation is waiting](../operate/rotate-keys.md#a-rotation-waits) for a region, a replica or an outdated client.")
-	codeRotationPaused = problem.Declare("rotation-paused", problem.Info, "CA rotations are paused",
-		"Rotations were paused with `ca pause`.")
-	codeTaintedInUse = problem.Declare("tainted-in-use", problem.Warning|problem.Info, "Certificates of a tainted CA are in use",
-		"Workloads or operators have [certificates from a tainted CA](../operate/stolen-key.md#what-to-do-after-a-taint).")
-	codeOldPin = problem.Declare("old-pin", problem.Warning|problem.Info, "A tainted root is still pinned",
-		"Workloads or operators pin a [tainted root](../operate/stolen-key.md).")
-	codeRootUnsigned = problem.Declare("root-unsigned", problem.Warning, "Next root is not signed",
-		"The next root needs a certificate from [the upstream CA](../operate/pki.md#after-the-first-import).")
-	codeRootMissing = problem.Declare("root-missing", problem.Error, "Key of the current root is missing",
-		"The authority region was [restored from a backup that is older than the current "+
-			"root](certificates.md#old-pins-old-backups-long-stops), or [a handover](../operate/authority.md#retire-the-first-region) has not delivered the root.")
+	codeRotationWaits = problem.Trust.Declare("rotation-waits", problem.Warning|problem.Info, "CA rotation is blocked",
+		problem.See("../operate/rotate-keys.md#a-rotation-waits"))
+	codeTaintedInUse = problem.Trust.Declare("tainted-in-use", problem.Warning|problem.Info, "Certificates of a tainted CA are in use",
+		problem.See("../operate/stolen-key.md#what-to-do-after-a-taint"))
+	codeOldPin = problem.Trust.Declare("old-pin", problem.Warning|problem.Info, "A tainted root is still pinned",
+		problem.See("../operate/stolen-key.md"))
+	codeRootUnsigned = problem.Trust.Declare("root-unsigned", problem.Warning, "Next root is not signed",
+		problem.See("../operate/pki.md#after-the-first-import"))
+	codeRootMissing = problem.Trust.Declare("root-missing", problem.Error, "Key of the current root is missing",
+		problem.See("certificates.md#old-pins-old-backups-long-stops"))
 )
 
 // Snapshot is the state of the key rotations, which "federator check" examines. A tainted key is one declared stolen.
@@ -40,7 +37,7 @@ type Snapshot struct {
 }
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
+func (s *Snapshot) Examine(facts *feature.Facts) []feature.Problem {
 	a := advisor{Snapshot: s, region: facts.Region}
 	for _, w := range s.CA.GetProgress().GetWaits() {
 		isMember := slices.ContainsFunc(facts.Regions, func(r *catalog.Region) bool { return r.Name == w.GetRegion() })
@@ -48,8 +45,7 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			a.waits = append(a.waits, w)
 		}
 	}
-	problems := append(a.checkRotations(), a.checkRemovedRegions(facts.Now)...)
-	return []feature.Examination{{Name: "key rotation", Area: feature.Certificates, Problems: problems}}
+	return append(a.checkRotations(), a.checkRemovedRegions(facts.Now)...)
 }
 
 // advisor describes the problems of a snapshot for the operators of one region.
@@ -63,17 +59,10 @@ type advisor struct {
 func (a advisor) checkRotations() (out []feature.Problem) {
 	out = a.checkUpstreamConstraints()
 	if a.Fault != nil {
-		out = append(out, feature.Problem{Severity: feature.Error, Code: codeRootMissing, Subject: "region " + a.region,
+		out = append(out, feature.Problem{Code: codeRootMissing, Affects: feature.OfRegion(a.region),
 			Expected: "the key of the active root",
 			Found:    "an older one, or none",
-			Action:   a.Fault.Error(),
-			Affects:  feature.OfRegion(a.region)})
-	}
-	if a.CA.GetPaused() {
-		out = append(out, feature.Problem{Severity: feature.Info, Code: codeRotationPaused, Subject: "rotations",
-			Expected: "keys are rotated before they expire",
-			Found:    "paused",
-			Action:   a.inAuthority("federator ca resume")})
+			Action:   a.Fault.Error()})
 	}
 	for _, w := range a.waits {
 		if p, ok := a.stalled(w); ok {
@@ -81,10 +70,9 @@ func (a advisor) checkRotations() (out []feature.Problem) {
 		}
 	}
 	for _, w := range a.CA.GetProgress().GetAffected() {
-		p := feature.Problem{Severity: feature.Warning, Code: codeTaintedInUse, Subject: "region " + w.GetRegion(),
+		p := feature.Problem{Code: codeTaintedInUse, Affects: feature.OfRegion(w.GetRegion()),
 			Expected: "certificates from a trusted CA",
-			Found:    "certificates from the tainted CA: " + w.GetText(),
-			Affects:  feature.OfRegion(w.GetRegion())}
+			Found:    "certificates from the tainted CA: " + w.GetText()}
 		p.Action = a.replaceTaintedCertificates()
 		if strings.HasPrefix(w.GetWho(), string(rotation.Operators)) { // only Info: it can stay listed for a month
 			p.Severity = feature.Info
@@ -130,10 +118,9 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 	if p, ok := a.stalledTaint(w); ok {
 		return p, true
 	}
-	p := feature.Problem{Severity: feature.Warning, Code: codeRotationWaits, Subject: "region " + w.GetRegion(),
+	p := feature.Problem{Code: codeRotationWaits, Affects: feature.OfRegion(w.GetRegion()),
 		Expected: "all replicas acknowledge the new key",
-		Found:    w.GetText(),
-		Affects:  feature.OfRegion(w.GetRegion())}
+		Found:    w.GetText()}
 	if rotation.Level(w.GetLevel()) == rotation.Spare { // the spare root signs nothing until a takeover
 		p.Severity = feature.Info
 	}
@@ -177,15 +164,15 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 	return p, true
 }
 
-var codeRootConstraints = problem.Declare("root-constraints", problem.Warning, "Name constraints reject workloads",
-	"The upstream CA has [name constraints](../operate/pki.md#name-constraints) under which OpenSSL or Java reject workloads.")
+var codeRootConstraints = problem.Trust.Declare("root-constraints", problem.Warning, "Name constraints reject workloads",
+	problem.See("../operate/pki.md#name-constraints"))
 
 // checkUpstreamConstraints reports an upstream CA whose name constraints make verifiers reject
 // workloads. Only a chain that release 0.2 imported, and its renewals, can have them.
 func (a advisor) checkUpstreamConstraints() (out []feature.Problem) {
 	for _, k := range a.CA.GetKeys() {
 		if k.GetUpstreamWarning() != "" && k.GetPhase() == string(rotation.Active) {
-			out = append(out, feature.Problem{Severity: feature.Warning, Code: codeRootConstraints, Subject: "root",
+			out = append(out, feature.Problem{Code: codeRootConstraints, Subject: "root",
 				Expected: "an upstream chain under which Go, OpenSSL and Java accept workloads",
 				Found:    k.GetUpstreamWarning(),
 				Action: "programs that trust bundle.pem are not affected. For those that trust only the upstream CA, " +

@@ -11,9 +11,8 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeRemovedTrusted = problem.Declare("removed-region-trusted", problem.Error|problem.Warning|problem.Info,
-	"Workloads still accept a removed region",
-	"The root is being replaced, so that [the certificates of a removed region end](certificates.md#after-the-removal-of-a-region).")
+var codeRemovedTrusted = problem.Trust.Declare("removed-region-trusted", problem.Error|problem.Warning|problem.Info,
+	"Workloads still accept a removed region", problem.See("certificates.md#after-the-removal-of-a-region"))
 
 // bundleReload is the longest time until a workload loads a new bundle, which it does when it renews its certificate.
 const bundleReload = identity.MaxWorkloadTTL / 2

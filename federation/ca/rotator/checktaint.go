@@ -12,16 +12,16 @@ import (
 )
 
 var (
-	codeTaintWaits = problem.Declare("taint-waits", problem.Error|problem.Warning, "Stolen CA is still trusted",
-		"[A taint is waiting](../operate/stolen-key.md#a-taint-waits), and the stolen CA is still trusted.")
-	codeTaintedReplica = problem.Declare("tainted-replica", problem.Error, "Replica joined with a tainted credential",
-		"A replica that [a tainted credential admitted](../operate/stolen-key.md#credentials-created-with-a-stolen-ca) is still a member.")
-	codeTaintedChanges = problem.Declare("tainted-changes", problem.Info, "Changes by a tainted credential need a review",
-		"Changes that were made with [a tainted credential](../operate/stolen-key.md#credentials-created-with-a-stolen-ca) need a review.")
-	codeCredentialSuspended = problem.Declare("credential-suspended", problem.Error, "Credential of a deleted operator is suspended",
-		"A credential is refused, because it [stems from a deleted operator](security.md#what-a-deleted-operator-has-created).")
-	codeReplicaUnapproved = problem.Declare("replica-unapproved", problem.Error, "Replica joined through a deleted operator",
-		"A replica that [stems from a deleted operator](security.md#what-a-deleted-operator-has-created) is still a member.")
+	codeTaintWaits = problem.Trust.Declare("taint-waits", problem.Error|problem.Warning, "Stolen CA is still trusted",
+		problem.See("../operate/stolen-key.md#a-taint-waits"))
+	codeTaintedReplica = problem.Trust.Declare("tainted-replica", problem.Error, "Replica joined with a tainted credential",
+		problem.See("../operate/stolen-key.md#credentials-created-with-a-stolen-ca"))
+	codeTaintedChanges = problem.Trust.Declare("tainted-changes", problem.Info, "Changes by a tainted credential need a review",
+		problem.See("../operate/stolen-key.md#credentials-created-with-a-stolen-ca"))
+	codeCredentialSuspended = problem.Trust.Declare("credential-suspended", problem.Error,
+		"Credential of a deleted operator is suspended", problem.See("security.md#what-a-deleted-operator-has-created"))
+	codeReplicaUnapproved = problem.Trust.Declare("replica-unapproved", problem.Error, "Replica joined through a deleted operator",
+		problem.See("security.md#what-a-deleted-operator-has-created"))
 )
 
 // staysListed explains why a finding remains after its remedy. Replicas record only when the
@@ -81,10 +81,9 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 	if rotation.Level(w.GetLevel()) == rotation.Intermediate {
 		risk = "the stolen CA is still trusted, and its holder can act as any operator and as a replica of " + w.GetOf()
 	}
-	p := feature.Problem{Severity: feature.Error, Code: codeTaintWaits, Subject: "region " + w.GetRegion(),
+	p := feature.Problem{Code: codeTaintWaits, Affects: feature.OfRegion(w.GetRegion()),
 		Expected: "the tainted CA is no longer trusted",
-		Found:    w.GetText() + "; " + risk,
-		Affects:  feature.OfRegion(w.GetRegion())}
+		Found:    w.GetText() + "; " + risk}
 	skip := "To stop waiting, run " + a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
 	switch why := rotation.Why(w.GetWhy()); {
 	case why == rotation.Silent && a.awaitsOwnKey(w):
@@ -115,7 +114,7 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 			removeRegion = "; if the intruder controls that region, run " + a.inAuthority("federator region delete "+r.Region+" --force")
 		}
 		out = append(out, feature.Problem{
-			Severity: feature.Error, Code: codeTaintedReplica, Subject: "replica " + r.Region + "/" + r.Name,
+			Code: codeTaintedReplica, Subject: "replica " + r.Region + "/" + r.Name,
 			Expected: "no replica that a tainted credential admitted",
 			Found: "it is still a member; it is removed automatically only if its region keeps a quorum of untainted voters and " +
 				"reaches the authority region",
@@ -125,7 +124,7 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 			Affects: feature.OfRegion(r.Region)})
 	}
 	for _, s := range a.Tainted.Suspended {
-		p := feature.Problem{Severity: feature.Error, Code: codeCredentialSuspended, Subject: string(s.Credential),
+		p := feature.Problem{Code: codeCredentialSuspended, Subject: string(s.Credential),
 			Expected: "only current operators create credentials",
 			Found:    "it is refused, because " + s.Cause(),
 			Action: fmt.Sprintf("check whether the credential is yours, with federator audit in region %s, and if so run %s. "+
@@ -138,7 +137,7 @@ func (a advisor) checkTaintedCredentials() (out []feature.Problem) {
 		out = append(out, p)
 	}
 	if n := a.Tainted.Changes; n > 0 {
-		out = append(out, feature.Problem{Severity: feature.Info, Code: codeTaintedChanges, Subject: "region " + a.region,
+		out = append(out, feature.Problem{Code: codeTaintedChanges, Subject: "region " + a.region,
 			Expected: "no changes made with a tainted credential",
 			Found: fmt.Sprintf("%d in the audit trail; tokens, operators and replicas are revoked, "+
 				"and the other changes stay in effect", n),

@@ -10,12 +10,10 @@ import (
 )
 
 var (
-	codeDecisionsPending = problem.Declare("decisions-pending", problem.Error, "Former authority's decisions are not applied",
-		"A former authority region removed, revoked or admitted something that the [new one](../operate/authority.md#a-takeover-during-a-partition) "+
-			"has not repeated within 30 s.")
-	codeRevocationOverruled = problem.Declare("revocation-overruled", problem.Warning, "Revocation is no longer in effect",
-		"A removal or revocation is no longer in effect, because [a takeover](../operate/authority.md#a-takeover-during-a-partition) has overruled "+
-			"it.")
+	codeDecisionsPending = problem.Trust.Declare("decisions-pending", problem.Error, "Former authority's decisions are not applied",
+		problem.See("../operate/authority.md#a-takeover-during-a-partition"))
+	codeRevocationOverruled = problem.Trust.Declare("revocation-overruled", problem.Warning, "Revocation is no longer in effect",
+		problem.See("../operate/authority.md#a-takeover-during-a-partition"))
 )
 
 // repeatWithin is how long the authority region may take to repeat the decisions of a superseded list.
@@ -36,13 +34,10 @@ func (s *Store) Snapshot() feature.Snapshot {
 }
 
 // Examine implements [feature.Snapshot].
-func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
-	// Skipped hides the examination's name unless it finds a problem.
-	e := feature.Examination{Name: "decisions of former authority regions", Area: feature.TrustDomains, Skipped: true}
+func (s Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 	if i := slices.IndexFunc(s.Pending, func(p Pending) bool { return facts.Now.Sub(p.Since) > repeatWithin }); i >= 0 {
 		loss := s.Pending[i].Loss
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Error,
+		out = append(out, feature.Problem{
 			Code:     codeDecisionsPending,
 			Subject:  "the trust list",
 			Affects:  feature.OfRegion(facts.Region),
@@ -54,8 +49,7 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 		})
 	}
 	for _, o := range s.Overruled {
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeRevocationOverruled,
 			Subject:  "key " + o.KeyID.Short() + " of " + o.Region,
 			Expected: "a key that stays revoked",
@@ -65,5 +59,5 @@ func (s Snapshot) Examine(facts *feature.Facts) []feature.Examination {
 			Since: o.Since,
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }

@@ -21,9 +21,8 @@ import (
 	"github.com/federator/federator/source/setmerge"
 )
 
-var codeMachineToken = problem.Declare("machine-token", problem.Warning|problem.Info, "Token does not admit new machines",
-	"New machines were refused because of [their token](../failover/machines.md#autoscaling-groups), or a group token that is in use expires "+
-		"soon.")
+var codeMachineToken = problem.Services.Declare("machine-token", problem.Warning|problem.Info, "Token does not admit new machines",
+	problem.See("../failover/machines.md#autoscaling-groups"))
 
 const (
 	// refusalsFor is how long a refusal is reported, unless a token is created to replace the refused one.
@@ -95,7 +94,7 @@ func tokensOf(facts *feature.Facts) map[string]storedRecord {
 }
 
 // Examine implements [feature.Snapshot].
-func (refusals TokenRefusals) Examine(facts *feature.Facts) []feature.Examination {
+func (refusals TokenRefusals) Examine(facts *feature.Facts) []feature.Problem {
 	tokens := tokensOf(facts)
 	hasSuccessor := func(workload string, succeeds func(storedRecord) bool) bool {
 		for _, t := range tokens {
@@ -122,11 +121,7 @@ func (refusals TokenRefusals) Examine(facts *feature.Facts) []feature.Examinatio
 			problems[id] = refusing(id, tokens[id], r, facts.Region)
 		}
 	}
-	e := feature.Examination{Name: "tokens of machines", Area: feature.Services, Skipped: len(tokens) == 0}
-	for _, id := range slices.Sorted(maps.Keys(problems)) {
-		e.Problems = append(e.Problems, problems[id])
-	}
-	return []feature.Examination{e}
+	return slices.Collect(maps.Values(problems))
 }
 
 // machinesByToken counts the registered endpoints of the region's group tokens.
@@ -152,7 +147,6 @@ func machinesByToken(facts *feature.Facts, tokens map[string]storedRecord) map[s
 
 func tokenProblem(id string, t storedRecord) feature.Problem {
 	p := feature.Problem{
-		Severity: feature.Warning,
 		Code:     codeMachineToken,
 		Subject:  "token " + id,
 		Expected: "it admits new machines",

@@ -238,8 +238,10 @@ type StatusResponse struct {
 	// Those of a zone, a cluster or a service, and the partial or gradual ones. They are listed apart from
 	// evacuations, so that an older reader does not take one for the evacuation of its whole region.
 	ScopedEvacuations []*EvacuationInfo `protobuf:"bytes,23,rep,name=scoped_evacuations,json=scopedEvacuations,proto3" json:"scoped_evacuations,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// What needs no action but is good to know, such as a running rollout. Each is one line.
+	Notes         []string `protobuf:"bytes,30,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -429,6 +431,13 @@ func (x *StatusResponse) GetHealthReasons() []string {
 func (x *StatusResponse) GetScopedEvacuations() []*EvacuationInfo {
 	if x != nil {
 		return x.ScopedEvacuations
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -1250,7 +1259,7 @@ type Problem struct {
 	// What to do about it.
 	Action string                 `protobuf:"bytes,6,opt,name=action,proto3" json:"action,omitempty"`
 	Since  *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"`
-	// Which of CheckResponse.checked found it.
+	// Its topic, which is one of CheckResponse.checked.
 	Check string `protobuf:"bytes,8,opt,name=check,proto3" json:"check,omitempty"`
 	// The replicas of the region that found it. Empty if all that were checked found it.
 	Replicas []string `protobuf:"bytes,9,rep,name=replicas,proto3" json:"replicas,omitempty"`
@@ -8578,7 +8587,7 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\fmax_protocol\x18\x06 \x01(\rR\vmaxProtocol\x12\x1a\n" +
 	"\bprotocol\x18\a \x01(\rR\bprotocol\x12&\n" +
 	"\x0fprotocol_in_use\x18\b \x01(\rR\rprotocolInUse\"\x0f\n" +
-	"\rStatusRequest\"\x90\b\n" +
+	"\rStatusRequest\"\xa6\b\n" +
 	"\x0eStatusResponse\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x12\n" +
 	"\x04zone\x18\x02 \x01(\tR\x04zone\x12)\n" +
@@ -8604,7 +8613,8 @@ const file_federator_v1_operator_proto_rawDesc = "" +
 	"\btopology\x18\x14 \x01(\v2\x1c.federator.v1.TopologyStatusR\btopology\x12\x16\n" +
 	"\x06health\x18\x15 \x01(\tR\x06health\x12%\n" +
 	"\x0ehealth_reasons\x18\x16 \x03(\tR\rhealthReasons\x12K\n" +
-	"\x12scoped_evacuations\x18\x17 \x03(\v2\x1c.federator.v1.EvacuationInfoR\x11scopedEvacuations\"\x8a\x02\n" +
+	"\x12scoped_evacuations\x18\x17 \x03(\v2\x1c.federator.v1.EvacuationInfoR\x11scopedEvacuations\x12\x14\n" +
+	"\x05notes\x18\x1e \x03(\tR\x05notes\"\x8a\x02\n" +
 	"\rImportsStatus\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\bR\x06writer\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12E\n" +

@@ -13,24 +13,20 @@ import (
 )
 
 var (
-	codeLanesMissing = problem.Declare("lanes-missing", problem.Warning|problem.Info, "Remote endpoints have no lane",
-		"Remote endpoints have no [lane](networks.md#lanes). That is normal for a few seconds after an export.")
-	codeLanesExhausted = problem.Declare("lanes-exhausted", problem.Warning, "Region has run out of lanes",
-		"Remote endpoints have no lane, because the region is at the [limit](limits.md#separate-networks).")
-	codeServiceNotTunnelled = problem.Declare("service-not-tunnelled", problem.Info, "Gateways cannot carry a service",
-		"Services in other networks are headless, or have UDP or SCTP ports, which [gateways cannot carry](limits.md#separate-networks).")
+	codeLanesMissing = problem.Networks.Declare("lanes-missing", problem.Warning|problem.Info, "Remote endpoints have no lane",
+		problem.See("networks.md#lanes"), problem.Follows(problem.NoLeader))
+	codeLanesExhausted = problem.Networks.Declare("lanes-exhausted", problem.Warning, "Region has run out of lanes",
+		problem.See("limits.md#separate-networks"))
+	codeServiceNotTunnelled = problem.Networks.Declare("service-not-tunnelled", problem.Info,
+		"Gateways cannot carry a headless or UDP service", problem.See("limits.md#separate-networks"))
 )
 
 // openingGrace is how long a lane may be opening. It normally takes a second.
 const openingGrace = 10 * time.Second
 
 // Examine implements [feature.Snapshot].
-func (s *Snapshot) Examine(f *feature.Facts) []feature.Examination {
-	oneNetwork := !f.Conditions.Topology.Separate()
-	return []feature.Examination{
-		{Name: "lanes to other networks", Area: feature.Networks, Skipped: oneNetwork, Problems: s.checkLanes(f)},
-		{Name: "services of other networks", Area: feature.Networks, Skipped: oneNetwork, Problems: checkUntunnelled(f)},
-	}
+func (s *Snapshot) Examine(f *feature.Facts) []feature.Problem {
+	return slices.Concat(s.checkLanes(f), checkUntunnelled(f))
 }
 
 // checkLanes reports remote endpoints to which no lane leads.
@@ -44,7 +40,7 @@ func (s *Snapshot) checkLanes(f *feature.Facts) []feature.Problem {
 	if len(services) == 0 {
 		return nil
 	}
-	p := feature.Problem{Severity: feature.Warning, Code: codeLanesMissing, Subject: "gateways of region " + pool.Region,
+	p := feature.Problem{Code: codeLanesMissing, Subject: "gateways of region " + pool.Region,
 		Affects:  feature.OfRegion(pool.Region),
 		Expected: "an open lane to every endpoint in another network",
 		Found:    "endpoints of " + brief.List(services, feature.MaxListed) + " have no lane, and get no traffic from here"}
@@ -103,7 +99,7 @@ func checkUntunnelled(f *feature.Facts) []feature.Problem {
 	if len(services) == 0 {
 		return nil
 	}
-	return []feature.Problem{{Severity: feature.Info, Code: codeServiceNotTunnelled, Subject: "network " + t.Network(),
+	return []feature.Problem{{Code: codeServiceNotTunnelled, Subject: "network " + t.Network(),
 		Expected: "services in other networks have only TCP ports, and are not headless",
 		Found:    "gateways cannot carry " + brief.List(services, feature.MaxListed) + ", so clients here get only the endpoints of their own network for these",
 		Action:   "ignore this if it is intended; otherwise run these services in this network too"}}

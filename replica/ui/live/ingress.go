@@ -15,6 +15,7 @@ import (
 	"github.com/federator/federator/ingress/ingresscheck"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/signals/health"
 )
 
@@ -74,7 +75,7 @@ func (s *Server) ingress(ctx context.Context) *livepb.Ingress {
 		out.Gateways = append(out.Gateways, view)
 	}
 	for _, p := range problems {
-		if strings.HasPrefix(p.GetCheck(), ingresscheck.Name) && !shown[p] {
+		if p.GetCheck() == string(problem.Ingress) && !shown[p] {
 			out.OtherProblems = append(out.OtherProblems, problemProto(p))
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/federator/federator/signals/health"
 )
 
-var codeEndpointFailing = problem.Declare("endpoint-failing", problem.Warning, "Some endpoints fail requests",
-	"An endpoint [fails far more of its requests](../operate/observe.md#find-the-endpoint-that-fails) than the service's other endpoints.",
-	problem.HurtsAsWarning, problem.ServerFault)
+var codeEndpointFailing = problem.Traffic.Declare("endpoint-failing", problem.Warning, "Some endpoints fail requests",
+	problem.See("../operate/observe.md#find-the-endpoint-that-fails"), problem.Has(problem.HurtsAsWarning),
+	problem.Follows(problem.FlappingEndpoint))
 
 // An outlier has at least minExcess more failures than outlierFactor times those that the other endpoints would have had in
 // its place. Chance does not get there if all endpoints fail alike, whether they have few requests or many.
@@ -54,8 +54,7 @@ type Counted struct {
 }
 
 // Examine implements [feature.Snapshot]. The problem is only a warning, because any workload can lie in its reports.
-func (f Findings) Examine(*feature.Facts) []feature.Examination {
-	e := feature.Examination{Name: "requests to each endpoint", Area: feature.Services, Skipped: true}
+func (f Findings) Examine(*feature.Facts) (out []feature.Problem) {
 	for _, name := range slices.SortedFunc(maps.Keys(f), catalog.ServiceName.Compare) {
 		outliers, others := f[name].outliers()
 		if len(outliers) == 0 {
@@ -65,10 +64,8 @@ func (f Findings) Examine(*feature.Facts) []feature.Examination {
 		for _, r := range outliers {
 			texts = append(texts, fmt.Sprintf("%s in cluster %s has failed %d of %d", r.Address, r.Cluster, r.Errors, r.Requests))
 		}
-		e.Problems = append(e.Problems, feature.Problem{
-			Severity: feature.Warning,
+		out = append(out, feature.Problem{
 			Code:     codeEndpointFailing,
-			Subject:  "service " + name.String(),
 			Affects:  feature.OfService(name),
 			Expected: "its endpoints fail equally rarely",
 			Found: fmt.Sprintf("the endpoint %s recent requests; the others have failed %d of %d",
@@ -77,7 +74,7 @@ func (f Findings) Examine(*feature.Facts) []feature.Examination {
 				"federator top " + name.String() + " --by endpoint",
 		})
 	}
-	return []feature.Examination{e}
+	return out
 }
 
 // outliers returns the endpoints that stand out, the worst first, and the sum of those that they were compared with.

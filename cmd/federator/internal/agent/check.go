@@ -16,9 +16,11 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/install"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/kube/laptop"
 	"github.com/federator/federator/signals/health"
@@ -80,7 +82,7 @@ the release of this program.`,
 			return a.printProblems(found, verbose)
 		},
 	}
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show effects in full, and list each check: passed (✓), a warning (!), an error (✗) or skipped (-)")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show effects in full, and list each topic: passed (✓), a warning (!), an error (✗) or skipped (-)")
 	cmd.Flags().DurationVar(&patience, "wait", 0, "check again for up to this long, until there is no warning or error, and print the last result")
 	cmd.Flags().BoolVar(&upgrade, "upgrade", false, "list what must change before the replicas are upgraded to this program's release")
 	probing.register(cmd.Flags())
@@ -123,7 +125,7 @@ func (a *app) printProblems(found *pb.CheckResponse, verbose bool) error {
 
 // checkClusters checks each cluster of --context, and adds the findings of a replica there.
 func (a *app) checkClusters(cmd *cobra.Command, probing probeFlags) (*pb.CheckResponse, error) {
-	all := &pb.CheckResponse{Checked: install.Checked()}
+	all := &pb.CheckResponse{Checked: problem.OfClusters()}
 	var clusters []*laptop.Cluster
 	for _, name := range a.Connection.Contexts {
 		cluster, err := kubecontext.Open(&a.Connection, name)
@@ -151,9 +153,7 @@ func (a *app) checkClusters(cmd *cobra.Command, probing probeFlags) (*pb.CheckRe
 }
 
 func sortProblems(all *pb.CheckResponse) {
-	slices.SortStableFunc(all.Problems, func(x, y *pb.Problem) int {
-		return cmp.Compare(health.Rank(x.GetSeverity(), x.GetCode()), health.Rank(y.GetSeverity(), y.GetCode()))
-	})
+	slices.SortStableFunc(all.Problems, health.CompareProblems)
 	all.Problems = health.CausesFirst(all.Problems)
 }
 
@@ -170,8 +170,9 @@ func (a *app) checkCluster(ctx context.Context, cluster *laptop.Cluster) *pb.Che
 		}
 	}
 	facts.AdaptAdvice(fromReplica.GetProblems())
+	ofCluster := health.FindCauses(install.Examine(&facts), health.Circumstances{})
 	return &pb.CheckResponse{
-		Problems: append(install.Examine(&facts), fromReplica.GetProblems()...), Checked: fromReplica.GetChecked(),
+		Problems: append(ofCluster, fromReplica.GetProblems()...), Checked: fromReplica.GetChecked(),
 		Health: fromReplica.GetHealth(), HealthReasons: fromReplica.GetHealthReasons(),
 	}
 }
@@ -203,7 +204,7 @@ func showProblems(p *output.Printer, found *pb.CheckResponse, verbose bool) {
 		p.Gap()
 	}
 	var counts []string
-	for _, severity := range severities() {
+	for _, severity := range []string{feature.Error, feature.Warning, feature.Info} {
 		n := count[severity]
 		if n > 1 && severity != "info" {
 			severity += "s"
@@ -288,29 +289,21 @@ func seenBy(replicas []string) string {
 	return "replicas " + strings.Join(replicas, ", ")
 }
 
-// severities lists the severities of problems, the worst first.
-func severities() []string { return []string{"error", "warning", "info"} }
-
-// markOf returns the status mark of a check, from its most severe finding.
-// A check without findings has passed, unless the problem of another check shows that it may not have run.
-func markOf(check string, problems []*pb.Problem) string {
-	marks := map[string]string{"error": output.MarkBad, "warning": output.MarkWarn}
-	maybeSkipped := false
-	bySeverity := func(x, y *pb.Problem) int {
-		return cmp.Compare(slices.Index(severities(), x.GetSeverity()), slices.Index(severities(), y.GetSeverity()))
+// markOf returns the status mark of a topic, from its most severe finding.
+func markOf(topic string, problems []*pb.Problem) string {
+	has := func(severity string) bool {
+		return slices.ContainsFunc(problems, func(p *pb.Problem) bool { return p.GetCheck() == topic && p.GetSeverity() == severity })
 	}
-	for _, p := range slices.SortedStableFunc(slices.Values(problems), bySeverity) {
-		if p.GetCheck() == check {
-			if p.GetSeverity() == "info" && slices.Contains([]string{"replica-unchecked", "dns-off"}, p.GetCode()) {
-				return output.MarkSkipped // the finding reports a skipped check
-			}
-			return cmp.Or(marks[p.GetSeverity()], output.MarkGood)
-		}
-		// The checks of a cluster are skipped if its API server is unreachable or federator is not installed.
-		clusterUnusable := slices.Contains([]string{"api-unreachable", "not-installed", "other-namespace"}, p.GetCode())
-		maybeSkipped = maybeSkipped || clusterUnusable && slices.Contains(install.Checked(), check)
+	// The other topics of a cluster are skipped if its API server is unreachable or federator is not installed.
+	endsChecks := func(p *pb.Problem) bool {
+		return slices.Contains([]string{"api-unreachable", "not-installed", "other-namespace"}, p.GetCode())
 	}
-	if maybeSkipped {
+	switch {
+	case has(feature.Error):
+		return output.MarkBad
+	case has(feature.Warning):
+		return output.MarkWarn
+	case slices.Contains(problem.OfClusters(), topic) && slices.ContainsFunc(problems, endsChecks):
 		return output.MarkSkipped
 	}
 	return output.MarkGood

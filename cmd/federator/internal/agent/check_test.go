@@ -22,7 +22,6 @@ func TestCheckStatusMarks(t *testing.T) {
 		{[]*pb.Problem{problem("error", "DNS"), problem("warning", "DNS")}, output.MarkBad},
 		{[]*pb.Problem{problem("warning", "DNS")}, output.MarkWarn},
 		{[]*pb.Problem{problem("info", "DNS")}, output.MarkGood},
-		{[]*pb.Problem{{Severity: "info", Code: "dns-off", Check: "DNS"}}, output.MarkSkipped},
 	} {
 		if got := markOf("DNS", tt.problems); got != tt.want {
 			t.Errorf("%v: expected %s, found %s", tt.problems, tt.want, got)

@@ -21,6 +21,7 @@ import (
 	"github.com/federator/federator/install/probe"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/internal/problem"
 	"github.com/federator/federator/kube/laptop"
 )
 
@@ -71,7 +72,7 @@ func (a *app) probeFromReplicas(ctx context.Context, flags probeFlags, all *pb.C
 	if err != nil {
 		return err
 	}
-	problems := found.Examine(nil)[0].Problems
+	problems := found.Examine(nil)
 	if flags.resolver != "" {
 		ofResolvers, err := a.probeResolvers(ctx, flags.resolver, found.LacksNameServers())
 		if err != nil {
@@ -80,9 +81,8 @@ func (a *app) probeFromReplicas(ctx context.Context, flags probeFlags, all *pb.C
 		problems = append(problems, ofResolvers...)
 	}
 	a.Progress(found.Tried())
-	all.Checked = append(all.Checked, connprobe.Check)
-	added := &pb.CheckResponse{}
-	added.Problems = lists.Map(problems, func(p feature.Problem) *pb.Problem { return p.Proto(connprobe.Check) })
+	all.Checked = append(all.Checked, string(problem.Connections))
+	added := &pb.CheckResponse{Problems: lists.Map(problems, feature.Problem.Proto)}
 	all.Problems = append(all.Problems, added.Problems...)
 	addHealth(all, added)
 	sortProblems(all)
@@ -121,7 +121,7 @@ func (a *app) probeResolvers(ctx context.Context, which string, mayLackReplicas 
 
 			MayLackReplicas: mayLackReplicas,
 		}
-		problems = append(problems, resolver.Try(ctx).Examine(nil)[0].Problems...)
+		problems = append(problems, resolver.Try(ctx).Examine(nil)...)
 		a.Progress("tested the resolver " + address)
 	}
 	return problems, nil
@@ -145,7 +145,7 @@ func (a *app) runProbe(ctx context.Context, clusters []*laptop.Cluster, options 
 		}
 		return errors.New("the probe was interrupted")
 	}
-	all.Checked = append(all.Checked, probe.Check)
+	all.Checked = append(all.Checked, string(problem.Probe))
 	all.Problems = append(all.Problems, problems...)
 	addHealth(all, &pb.CheckResponse{Problems: problems})
 	return nil

@@ -14,15 +14,12 @@ import (
 	"github.com/federator/federator/internal/problem"
 )
 
-var codeUpgradeStep = problem.DeclareForCluster("upgrade-step", problem.Error|problem.Info, "Upgrade needs a step",
-	"`check --upgrade` has found something to do before [an upgrade](../install/upgrade.md).")
-
-// upgradeCheck is the name of the check that --upgrade runs.
-const upgradeCheck = "steps before an upgrade"
+var codeUpgradeStep = problem.Upgrade.Declare("upgrade-step", problem.Error|problem.Info, "Upgrade needs a step first",
+	problem.See("../install/upgrade.md"))
 
 // checkUpgrade asks replicas of the previous release what must change before this one replaces them.
 func (a *app) checkUpgrade(cmd *cobra.Command) (*pb.CheckResponse, error) {
-	all := &pb.CheckResponse{Checked: []string{upgradeCheck}}
+	all := &pb.CheckResponse{Checked: []string{string(problem.Upgrade)}}
 	if len(a.Connection.Contexts) == 0 {
 		err := a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) (err error) {
 			all.Problems, err = upgradeSteps(ctx, agent)
@@ -90,5 +87,5 @@ func findUpgradeSteps(members []*pb.Member) (steps []*pb.Problem) {
 }
 
 func upgradeStep(severity, subject, found, action string) *pb.Problem {
-	return feature.Problem{Severity: severity, Code: codeUpgradeStep, Subject: subject, Found: found, Action: action}.Proto(upgradeCheck)
+	return feature.Problem{Severity: severity, Code: codeUpgradeStep, Subject: subject, Found: found, Action: action}.Proto()
 }

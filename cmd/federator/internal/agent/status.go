@@ -58,6 +58,9 @@ func showStatus(p *output.Printer, s *pb.StatusResponse) {
 		p.Line("imports\t%s", importsNote(i))
 	}
 	showOwnNetwork(p, s.GetTopology())
+	for _, note := range s.GetNotes() {
+		p.Line("note\t%s", note)
+	}
 	p.Gap()
 	showRegions(p, s.GetRegions())
 	p.Gap()
