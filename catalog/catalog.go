@@ -33,17 +33,16 @@ type Catalog struct {
 
 	silentClusters map[string]string // see [Catalog.SetSilentClusters]
 
-	refusals        refusals // the exports that the rules forbid
-	rules           *ExportRules
-	ruleSpecs       map[string]ExportRule // the specs from which rules was built
-	cond            *Conditions
-	evacuationsSeen map[objectVersionKey]time.Time // when this replica first saw each evacuation of a region
-	drills          DrillStore
-	policies        policyStore
-	access          accessStore
-	defaults        defaultsStore
-	gateways        gatewayIndex
-	lanes           laneIndex
+	refusals  refusals // the exports that the rules forbid
+	rules     *ExportRules
+	ruleSpecs map[string]ExportRule // the specs from which rules was built
+	cond      *Conditions
+	drills    DrillStore
+	policies  policyStore
+	access    accessStore
+	defaults  defaultsStore
+	gateways  gatewayIndex
+	lanes     laneIndex
 
 	repairs   atomic.Uint64
 	now       time.Time
@@ -89,17 +88,16 @@ func New(region, authority string) *Catalog { return NewWithDrills(region, autho
 // NewWithDrills is like [New], for a catalog whose conditions follow the drills.
 func NewWithDrills(region, authority string, drills DrillStore) *Catalog {
 	c := &Catalog{
-		drills:          drills,
-		region:          region,
-		records:         regionRecords{region: region, authority: authority, nextAuthority: authority, regions: map[string]*regionState{}},
-		services:        serviceTable{entries: map[ServiceName]*serviceEntry{}, byCluster: servicesByCluster{}},
-		overlays:        map[string]*overlay{},
-		probed:          map[SetKey]map[string]Health{},
-		refusals:        newRefusals(),
-		rules:           NewExportRules(nil),
-		ruleSpecs:       map[string]ExportRule{},
-		evacuationsSeen: map[objectVersionKey]time.Time{},
-		watches:         map[*Watch]struct{}{},
+		drills:    drills,
+		region:    region,
+		records:   regionRecords{region: region, authority: authority, nextAuthority: authority, regions: map[string]*regionState{}},
+		services:  serviceTable{entries: map[ServiceName]*serviceEntry{}, byCluster: servicesByCluster{}},
+		overlays:  map[string]*overlay{},
+		probed:    map[SetKey]map[string]Health{},
+		refusals:  newRefusals(),
+		rules:     NewExportRules(nil),
+		ruleSpecs: map[string]ExportRule{},
+		watches:   map[*Watch]struct{}{},
 	}
 	c.objects = acceptedObjects{objects: newObjects(), records: &c.records}
 	c.cond = c.buildConditions(&dirty{everyObject: true})

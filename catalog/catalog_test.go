@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -225,11 +226,11 @@ func TestEvacuationEndsDespiteClockSkew(t *testing.T) {
 	o := &Object{ObjectKey: ObjectKey{KindEvacuation, "west"}, Version: ObjectVersion{1, 1, "west"},
 		Spec: []byte(`{"region":"west","started":"2026-01-01T01:00:00Z","duration":"10m"}`)}
 	_ = resetWest(c, firstSeq, Record{Object: o})
-	if _, on := c.Conditions().Evacuations["west"]; !on {
+	if len(c.ScopedEvacuations()) == 0 {
 		t.Fatal("the evacuation must be in force as soon as it is learned")
 	}
 	c.Advance(t0.Add(10 * time.Minute))
-	if _, on := c.Conditions().Evacuations["west"]; on {
+	if len(c.ScopedEvacuations()) > 0 {
 		t.Fatal("the evacuation must end 10 minutes after it was learned")
 	}
 }
@@ -247,13 +248,13 @@ func TestRenewedEvacuationIgnoresEarlierTimer(t *testing.T) {
 		c.Advance(t0.Add(5 * time.Minute))
 	}
 	// The timer of generation 1 would have fired at minute 10.
-	before := c.Conditions()
+	before := c.ScopedEvacuations()
 	c.Advance(t0.Add(11 * time.Minute))
-	if c.Conditions() != before {
-		t.Error("the conditions were rebuilt, although nothing has changed")
+	if !slices.Equal(c.ScopedEvacuations(), before) {
+		t.Error("the evacuation has changed before its end")
 	}
 	c.Advance(t0.Add(15 * time.Minute))
-	if _, on := c.Conditions().Evacuations["west"]; on {
+	if len(c.ScopedEvacuations()) > 0 {
 		t.Error("the evacuation must end 10 minutes after its renewal")
 	}
 }

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"maps"
 	"net/netip"
 	"slices"
@@ -17,7 +16,6 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		Reach:         map[string]Reach{c.region: Reachable},
 		RTT:           maps.Clone(c.reach.RTT),
 		Detours:       c.detours,
-		Evacuations:   map[string]Evacuation{},
 		Prefixes:      map[netip.Prefix]Locality{},
 		Networks:      map[string][]ClientPrefix{},
 		ClusterRegion: map[string]string{},
@@ -54,7 +52,6 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		cond.MTLS, cond.Access = c.cond.MTLS, c.cond.Access
 		cond.Defaults = c.cond.Defaults
 	}
-	c.noteEvacuations(cond)
 	c.drills.Apply(slices.Concat(c.objects.ofKind(KindDrill), c.objects.ofKind(KindBallot)), cond, c.now, c.wall())
 	return cond
 }
@@ -124,29 +121,8 @@ func (c *Catalog) noteMTLS(cond *Conditions) {
 	}
 }
 
-func (c *Catalog) noteEvacuations(cond *Conditions) {
-	for _, o := range c.objects.ofKind(KindEvacuation) {
-		var e Evacuation
-		if !o.Deleted && json.Unmarshal(o.Spec, &e) == nil && c.evacuating(o, e) {
-			cond.Evacuations[e.Region] = e
-		}
-	}
-}
-
 // objectVersionKey identifies one version of an object, as the key of a cache.
 type objectVersionKey struct {
 	ObjectKey
 	ObjectVersion
-}
-
-// evacuating reports whether the evacuation is still in effect. It ends by the wall clock, or
-// after its duration on this replica's clock in case the writer's clock is ahead.
-func (c *Catalog) evacuating(o *Object, e Evacuation) bool {
-	id := objectVersionKey{o.ObjectKey, o.Version}
-	first, ok := c.evacuationsSeen[id]
-	if !ok {
-		first = c.now
-		c.evacuationsSeen[id] = first
-	}
-	return c.wall().Before(e.Until()) && c.now.Before(first.Add(time.Duration(e.Duration)))
 }

@@ -54,9 +54,6 @@ func TestScopedEvacuationFollowsItsShape(t *testing.T) {
 			}
 			c.SetSigners(nil) // reads all objects again, which must not restart it
 		}
-		if len(c.Conditions().Evacuations) > 0 {
-			t.Errorf("%s: it was taken for the evacuation of a whole region", name)
-		}
 	}
 }
 

@@ -35,6 +35,8 @@ type Failure struct {
 	Failed  time.Time   `json:"failed"`
 	// Recovered is zero while the failure lasts.
 	Recovered time.Time `json:"recovered,omitzero"`
+	// Replaced is true if a later region of the service's order has been available since; see [Policy.FailsOverOneWay].
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // FailbackRelease is an operator's decision to end each [Hold] within a scope. The scope has no cluster.

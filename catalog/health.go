@@ -13,8 +13,6 @@ const (
 	// HealthLapse is the time after which a gossiped health change expires ("lapses") unless the region's replicated records
 	// confirm it. Time in which those records cannot arrive is not counted; see [Catalog.HoldHealth].
 	HealthLapse = 30 * time.Second
-	// maxEvacuation bounds how long an evacuation can be remembered.
-	maxEvacuation = 8 * 24 * time.Hour
 	// maxOverlay is the number of unconfirmed changes per cluster above which changes of
 	// unknown endpoints are dropped.
 	maxOverlay = 65536
@@ -210,18 +208,6 @@ func (c *Catalog) Advance(now time.Time) {
 		}
 	}
 	c.composer.breakers.expire(now, c.wall(), dirty.services)
-	// An evacuation ends at its wall-clock time (first loop), or when its duration has passed on this replica (second loop).
-	for _, e := range c.cond.Evacuations {
-		if !c.wall().Before(e.Until()) {
-			dirty.conditions = true
-		}
-	}
-	for _, o := range c.objects.ofKind(KindEvacuation) {
-		if e, ok := c.cond.Evacuations[o.Name]; ok && !c.evacuating(o, e) {
-			dirty.conditions = true
-		}
-	}
-	maps.DeleteFunc(c.evacuationsSeen, func(_ objectVersionKey, first time.Time) bool { return now.Sub(first) > maxEvacuation })
 	c.rebuildExisting(dirty)
 }
 

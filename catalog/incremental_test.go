@@ -76,7 +76,7 @@ func (w *randomWriter) object(k SetKey) Record {
 		jsonRecord(string(KindClusterPolicy), k.String(), ClusterPolicy{Service: k.Service.Name, Policy: policy}),
 		jsonRecord(string(KindMTLS), name, MTLS{Ports: []uint16{oneOf[uint16](w, 80, 81)}}),
 		jsonRecord(string(KindOperator), "admin", Operator{}),
-		jsonRecord(string(KindEvacuation), "east", Evacuation{Region: "east", Started: w.now, Duration: Duration(time.Minute)}),
+		jsonRecord(string(KindEvacuation), "east", RegionEvacuation{Region: "east", Started: w.now, Duration: Duration(time.Minute)}),
 		clusterMTLSRecord(k.Cluster, access.StoredMTLS{Required: true}),
 		ruleObject("rule", 1, "west", []string{name}, []string{k.Cluster}),
 		routeRecord(oneOf(w, "", k.Cluster), checkout, canaryName),

@@ -58,6 +58,7 @@ func (p Policy) Inheriting(from Policy) Policy {
 	}
 	if p.HasFixedOrder() {
 		from.RegionGroups, from.SpreadWithin, from.Capacity = nil, nil, nil
+		from.Ramp = nil
 	}
 	if p.RegionOrder != nil {
 		from.RegionOrderFrom = nil // it would override the service's own order

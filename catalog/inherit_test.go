@@ -15,6 +15,8 @@ func TestServicePolicyInheritsUnsetFields(t *testing.T) {
 		{"false", `{"skipProbes":true}`, `{"inherit":true,"skipProbes":false}`, `{"inherit":true,"skipProbes":false}`},
 		{"each safety rule", `{"safety":{"minRegions":2}}`, `{"inherit":true,"safety":{"gates":["g"]}}`,
 			`{"inherit":true,"safety":{"minRegions":2,"gates":["g"]}}`},
+		{"a ramp would make two regions active", `{"ramp":"1m0s"}`, `{"inherit":true,"regionOrder":["r1"],"fixedOrder":true}`,
+			`{"inherit":true,"regionOrder":["r1"],"fixedOrder":true}`},
 		{"a contradiction", `{"spreadWithin":"1s"}`, `{"inherit":true,"regionOrder":["r1"],"fixedOrder":true}`,
 			`{"inherit":true,"regionOrder":["r1"],"fixedOrder":true}`},
 		{"turned off", `{"failoverRegions":["r1"]}`, `{"inherit":false}`, `{"inherit":false}`},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog/policy/traffic"
@@ -16,7 +17,7 @@ type ObjectKind string
 // The kinds of last-writer-wins objects.
 const (
 	KindPolicy     ObjectKind = "policy"     // Spec is a [Policy]
-	KindEvacuation ObjectKind = "evacuation" // Spec is an [Evacuation]
+	KindEvacuation ObjectKind = "evacuation" // Spec is a [RegionEvacuation]
 	KindOperator   ObjectKind = "operator"   // Spec is an [Operator]
 	KindExportRule ObjectKind = "exportrule" // Spec is an [ExportRule]
 )
@@ -119,7 +120,7 @@ type Policy struct {
 	// FailoverRegions, when set, lists the only regions that may serve.
 	FailoverRegions []string `json:"failoverRegions,omitzero"`
 	// Ramp is the time over which recovered capacity regains its share, up to 10 minutes. Nil
-	// selects the default.
+	// selects the default, which is 0 with a fixed order.
 	Ramp *Duration `json:"ramp,omitempty"`
 	// Safety is what must remain of the service during drills and evacuations.
 	Safety *Safety `json:"safety,omitempty"`
@@ -144,6 +145,40 @@ type Policy struct {
 	// IgnoreCallers are up to 32 networks, such as 10.0.9.0/24, whose connections machines neither report nor close. It is for
 	// monitoring, which calls each endpoint by its address.
 	IgnoreCallers []string `json:"ignoreCallers,omitzero" protocol:"22"`
+}
+
+// Allows reports whether [Policy.FailoverRegions] lets a region serve.
+func (p *Policy) Allows(region string) bool {
+	return len(p.FailoverRegions) == 0 || slices.Contains(p.FailoverRegions, region)
+}
+
+// ForbidsOwnPods reports whether the pods of a Service in a region may have to get no call although they are ready. Kubernetes routes a
+// Service with a selector to those pods whenever a deployment tool restores the selector, or no replica runs. So such a Service
+// cannot keep its name under the policy.
+func (p *Policy) ForbidsOwnPods(region string) bool { return !p.Allows(region) }
+
+// OrderFrom returns the order of the regions for the clients in a region.
+func (p *Policy) OrderFrom(clientRegion string) []string {
+	if order, ok := p.RegionOrderFrom[clientRegion]; ok {
+		return order
+	}
+	return p.RegionOrder
+}
+
+// Position returns the index of a region in [Policy.OrderFrom]. The regions that are not listed share the one after the last.
+func (p *Policy) Position(clientRegion, region string) int {
+	order := p.OrderFrom(clientRegion)
+	if i := slices.Index(order, region); i >= 0 {
+		return i
+	}
+	return len(order)
+}
+
+// FailsOverOneWay reports whether traffic must never return to a region by itself, once a later one in the order has replaced it. The
+// policy has one active region, leaves the failback to an operator, and prefers no answer to a wrong one.
+func (p *Policy) FailsOverOneWay() bool {
+	isPanicOff := p.PanicThresholdPercent != nil && *p.PanicThresholdPercent == 0
+	return p.HasFixedOrder() && p.Failback != nil && p.Failback.Manual && isPanicOff
 }
 
 // IgnoredNetworks returns [Policy.IgnoreCallers], without invalid entries.
@@ -204,25 +239,6 @@ type Failback struct {
 	// Manual leaves the return to an operator.
 	Manual bool `json:"manual,omitempty"`
 }
-
-// Evacuation takes a region out of every resolution at once. It needs no vote
-// and always ends: at Until by the wall clock, or Duration after a replica first
-// learned of it, whichever comes first.
-type Evacuation struct {
-	Region   string    `json:"region"`
-	Started  time.Time `json:"started"`
-	Duration Duration  `json:"duration"`
-	Reason   string    `json:"reason,omitempty"`
-	// Forced means that safety rules do not limit the evacuation, but it still never leaves a service without endpoints.
-	Forced bool `json:"forced,omitempty"`
-	// CloseConnections makes machines close their kept connections, as the field of [Policy] does.
-	CloseConnections bool `json:"closeConnections,omitempty"`
-	// CloseAllAfter is as in [Drill].
-	CloseAllAfter Duration `json:"closeAllAfter,omitempty"`
-}
-
-// Until is when the evacuation ends by the wall clock of the region it began in.
-func (e Evacuation) Until() time.Time { return e.Started.Add(time.Duration(e.Duration)) }
 
 // Role is what an operator may do; each includes the ones before it.
 type Role string

@@ -10,11 +10,10 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/internal/lists"
 )
 
-// The kinds whose spec is a [ScopedEvacuation]. They differ from [KindEvacuation] so that release 0.5 and older
-// ignore them, and never read one as the evacuation of a whole region.
+// The kinds whose spec is a [ScopedEvacuation].
 const (
 	// KindScopedEvacuation is written by operators. See [Scope.Key] for its name.
 	KindScopedEvacuation ObjectKind = "scoped-evacuation"
@@ -22,13 +21,15 @@ const (
 	KindClusterEvacuation ObjectKind = "cluster-evacuation"
 )
 
+var evacuationKinds = []ObjectKind{KindEvacuation, KindScopedEvacuation, KindClusterEvacuation}
+
 const (
 	wholeShare = 1_000_000 // 100 % in parts per million
 	// maxClusterEvacuations is how many evacuations from Kubernetes take effect for one service.
 	maxClusterEvacuations = 8
 	// maxEvacuationPhase limits the ramp and the hold together, and the return.
 	maxEvacuationPhase = 24 * time.Hour
-	// rampCheck is how often the share of a ramping evacuation is computed.
+	// rampCheck is how often the share of an evacuation is computed.
 	rampCheck = 100 * time.Millisecond
 )
 
@@ -45,7 +46,7 @@ type ScopedEvacuation struct {
 	Started time.Time `json:"started"`
 	Since   time.Time `json:"since"`
 	Reason  string    `json:"reason,omitempty"`
-	// Forced is as in [Evacuation].
+	// Forced means that safety rules do not limit the evacuation, but it still never leaves a service without endpoints.
 	Forced bool `json:"forced,omitempty"`
 	// CloseConnections makes machines close their kept connections, as the field of [Policy] does.
 	CloseConnections bool `json:"closeConnections,omitempty"`
@@ -55,6 +56,11 @@ type ScopedEvacuation struct {
 
 // Until is when all traffic has returned, by the wall clock of the writer.
 func (e ScopedEvacuation) Until() time.Time { return e.Started.Add(e.Shape.Length()) }
+
+// TakesRegionAtOnce reports whether the evacuation takes all traffic from a whole region, with neither a ramp nor a return.
+func (e ScopedEvacuation) TakesRegionAtOnce() bool {
+	return e.Scope == Scope{Region: e.Scope.Region} && e.Target == wholeShare && e.Shape.Ramp == 0 && e.Shape.Return == 0
+}
 
 // Validate returns everything that is wrong with the evacuation.
 func (e ScopedEvacuation) Validate() error {
@@ -126,15 +132,15 @@ type evacuationIndex struct {
 type storedEvacuation struct {
 	// state is replaced when its phase or share changes, so that readers can compare pointers.
 	state *ActiveEvacuation
-	// began is Started, or when this replica first saw the object if that was earlier. So a replica that starts
-	// later continues the ramp, and a writer whose clock is ahead cannot prolong the evacuation.
-	began time.Time
+	// seen is when this replica first saw the object. The evacuation counts from Started, or from seen if that was earlier. So a replica
+	// that starts later continues the ramp, and a writer whose clock is ahead cannot prolong the evacuation.
+	seen time.Time
 }
 
 // updateEvacuations reports whether the active evacuations have changed.
 func (m *composer) updateEvacuations(d *dirty) bool {
 	index := &m.evacuations
-	if d.affectsKinds(KindScopedEvacuation, KindClusterEvacuation) {
+	if d.affectsKinds(evacuationKinds...) {
 		m.readEvacuations()
 	} else if index.due.IsZero() || m.now.Before(index.due) {
 		return false
@@ -142,8 +148,11 @@ func (m *composer) updateEvacuations(d *dirty) bool {
 	var active []*ActiveEvacuation
 	index.due = time.Time{}
 	for _, e := range index.stored {
-		elapsed := max(0, m.now.Sub(e.began))
 		next := *e.state
+		if m.now.Sub(e.seen) < next.Shape.Length() { // until then, a change of the wall clock can change the phase
+			index.due = m.now.Add(rampCheck)
+		}
+		elapsed := max(0, m.now.Sub(e.seen), m.wall.Sub(next.Started))
 		next.Phase, next.Share = next.Shape.Phase(elapsed), next.share(elapsed)
 		if next.Phase == PhaseOver {
 			continue
@@ -152,11 +161,6 @@ func (m *composer) updateEvacuations(d *dirty) bool {
 			e.state = &next
 		}
 		active = append(active, e.state)
-		due := m.now.Add(rampCheck)
-		if next.Phase == PhaseHold {
-			due = e.began.Add(time.Duration(next.Shape.Ramp + next.Shape.Hold))
-		}
-		index.due = wait.Earliest(index.due, due)
 	}
 	slices.SortFunc(active, compareEvacuations)
 	before := index.active
@@ -187,7 +191,7 @@ func compareEvacuations(a, b *ActiveEvacuation) int {
 
 func (m *composer) readEvacuations() {
 	stored := map[objectVersionKey]*storedEvacuation{}
-	for _, o := range slices.Concat(m.objects.ofKind(KindScopedEvacuation), m.objects.ofKind(KindClusterEvacuation)) {
+	for _, o := range slices.Concat(lists.Map(evacuationKinds, m.objects.ofKind)...) {
 		e, valid := m.readEvacuation(o)
 		if !valid {
 			continue
@@ -195,8 +199,7 @@ func (m *composer) readEvacuations() {
 		id := objectVersionKey{o.ObjectKey, o.Version}
 		stored[id] = m.evacuations.stored[id]
 		if stored[id] == nil {
-			began := m.now.Add(-max(0, m.wall.Sub(e.Started))) // the earlier of now and Started, with now's monotonic clock
-			stored[id] = &storedEvacuation{state: &ActiveEvacuation{ScopedEvacuation: e, Object: o}, began: began}
+			stored[id] = &storedEvacuation{state: &ActiveEvacuation{ScopedEvacuation: e, Object: o}, seen: m.now}
 		}
 	}
 	m.evacuations.stored = stored
@@ -206,6 +209,11 @@ func (m *composer) readEvacuations() {
 func (m *composer) readEvacuation(o *Object) (e ScopedEvacuation, valid bool) {
 	if o.Deleted {
 		return e, false
+	}
+	if o.Kind == KindEvacuation {
+		var old RegionEvacuation
+		err := json.Unmarshal(o.Spec, &old)
+		return old.scoped(), err == nil
 	}
 	if o.Kind == KindScopedEvacuation {
 		err := json.Unmarshal(o.Spec, &e)
@@ -222,14 +230,40 @@ func (m *composer) readEvacuation(o *Object) (e ScopedEvacuation, valid bool) {
 	return e, err == nil && e.Validate() == nil && !e.Forced && inOwnNamespace && mayExport
 }
 
-// of returns the evacuations of the regions in which a service has endpoints, in their order.
+// RegionEvacuation is the form in which releases up to 0.8 store the evacuation of a whole region. It is only read.
+type RegionEvacuation struct {
+	Region           string    `json:"region"`
+	Started          time.Time `json:"started"`
+	Duration         Duration  `json:"duration"`
+	Reason           string    `json:"reason,omitempty"`
+	Forced           bool      `json:"forced,omitempty"`
+	CloseConnections bool      `json:"closeConnections,omitempty"`
+	CloseAllAfter    Duration  `json:"closeAllAfter,omitempty"`
+}
+
+func (e RegionEvacuation) scoped() ScopedEvacuation {
+	return ScopedEvacuation{
+		Scope:            Scope{Region: e.Region},
+		Target:           wholeShare,
+		Shape:            Shape{Hold: e.Duration},
+		Started:          e.Started,
+		Since:            e.Started,
+		Reason:           e.Reason,
+		Forced:           e.Forced,
+		CloseConnections: e.CloseConnections,
+		CloseAllAfter:    e.CloseAllAfter,
+	}
+}
+
+// of returns the evacuations of the regions in which a service has endpoints, in their order. Every service has that of a whole region,
+// which also takes its callers away.
 func (index *evacuationIndex) of(s *Service) (evacuations []*ActiveEvacuation) {
 	if len(index.active) == 0 {
 		return nil
 	}
 	for _, name := range []ServiceName{{}, s.Name} {
 		for _, e := range index.byService[name] {
-			if e.Share > 0 && s.runsIn(e.Scope.Region) {
+			if e.Share > 0 && (s.runsIn(e.Scope.Region) || e.TakesRegionAtOnce()) {
 				evacuations = append(evacuations, e)
 			}
 		}

@@ -82,7 +82,7 @@ type Service struct {
 	// Demand is what the regions have measured, in order of locality and version. It is measured only for a
 	// service whose policy declares a capacity; see [Catalog.SetDemand].
 	Demand []Demand
-	// Evacuations are the scoped ones that concern the service, in the order of [Catalog.ScopedEvacuations].
+	// Evacuations are those that concern the service, in the order of [Catalog.ScopedEvacuations].
 	Evacuations []*ActiveEvacuation
 	// Holds delay the return of traffic to localities that have failed.
 	Holds []Hold
@@ -255,8 +255,6 @@ type Conditions struct {
 	Access *access.Set
 	// Defaults has the policies for namespaces and for the federation. The pointer changes only when they do.
 	Defaults *defaults.Set
-	// Evacuations in force now, by region.
-	Evacuations map[string]Evacuation
 	// Drills that take traffic away now, in the order of [DrillInForce.Compare].
 	Drills []DrillInForce
 	// Faults are those that drills inject now into the requests of this region's xDS clients.

@@ -84,12 +84,8 @@ func checkInvariants(t *rapid.T, in Input, res Resolution) {
 		}
 		for _, l := range p.Localities {
 			share += l.Weight
-			total := l.Total
-			if l.Serving&ServeUndrilled != 0 {
-				total += l.Drilled
-			}
-			if seen[l.Locality] || len(l.Endpoints) != total {
-				t.Errorf("%s twice, or not with %d endpoints", l, total)
+			if seen[l.Locality] || len(l.Endpoints) != l.Total {
+				t.Errorf("%s twice, or not with %d endpoints", l, l.Total)
 			}
 			seen[l.Locality] = true
 			serving := slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool { return e.Weight > 0 })
@@ -154,12 +150,9 @@ func drawInput(t *rapid.T) Input {
 			in.reach(r, rapid.SampledFrom([]catalog.Reach{catalog.Silent, catalog.ControlPlaneLost, catalog.Out}).Draw(t, r))
 		}
 		if rapid.IntRange(0, 4).Draw(t, "evacuate") == 0 {
-			in.evacuate(r, time.Duration(rapid.IntRange(0, 2).Draw(t, "after")))
-			if rapid.IntRange(0, 3).Draw(t, "forced") == 0 {
-				e := in.Conditions.Evacuations[r]
-				e.Forced = true
-				in.Conditions.Evacuations[r] = e
-			}
+			in.evacuate(r, time.Duration(rapid.IntRange(0, 2).Draw(t, "after")), func(e *catalog.ActiveEvacuation) {
+				e.Forced = rapid.IntRange(0, 3).Draw(t, "forced") == 0
+			})
 		}
 		if rapid.IntRange(0, 3).Draw(t, "ramp") == 0 {
 			if in.Ramp == nil {

@@ -42,6 +42,10 @@ func weightedGrid(regions, zones, endpoints int) Input {
 func BenchmarkResolve(b *testing.B) {
 	for name, in := range map[string]Input{
 		"3x2x3": grid(3, 2, 3), "3x2x3-weighted": weightedGrid(3, 2, 3), "10x3x30": grid(10, 3, 30),
+		"3x2x3-drilled":          grid(3, 2, 3).drill("d", "region-0", 100),
+		"3x2x3-partly-drilled":   grid(3, 2, 3).drill("d", "region-0", 50),
+		"3x2x3-partly-evacuated": grid(3, 2, 3).evacuateScope("region-0", 50),
+		"10x3x30-partly-drilled": grid(10, 3, 30).drill("d", "region-0", 50),
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -125,7 +125,7 @@ func TestBreakerThatWouldLeaveTooLittleIsIgnored(t *testing.T) {
 		},
 	} {
 		res := Resolve(tt.in.breaker("us-west", catalog.BreakerOpen))
-		wantIgnored := []exclusion{{At: "us-west", Cause: Failing, Rule: tt.rule}}
+		wantIgnored := []exclusionSummary{{At: "us-west", Cause: Failing, Rule: tt.rule}}
 		if diff := cmp.Diff(wantIgnored, exclusionsOf(res.Ignored)); diff != "" {
 			t.Errorf("%s: ignored (-want +got):\n%s", tt.name, diff)
 		}

@@ -49,7 +49,7 @@ func (p *plan) limitToCapacity(levels []level) {
 }
 
 // followsCapacity is false for a name pinned to a region, for mirrored requests, and where another resolution has applied the capacity.
-func (p *plan) followsCapacity() bool { return p.in.Pin == "" && !p.in.Mirror && !p.demandPart.none }
+func (p *plan) followsCapacity() bool { return p.in.Pin == "" && !p.in.Mirror && p.outer == nil }
 
 // applyClaims gives the zones the weighted mean of the claims' shares, unless the capacity has changed none of them.
 func (p *plan) applyClaims(claims []claim, claimWeight func(int) uint64, levels []level) {
@@ -69,11 +69,17 @@ func (p *plan) applyClaims(claims []claim, claimWeight func(int) uint64, levels 
 	}
 	// Scale the weighted sums so that they add up to Unit, which is all of the traffic.
 	prorate(Unit, len(mean), func(j int) uint64 { return mean[j] }, func(j int, part uint64) { mean[j] = part })
+	sums := make([]shares, len(levels))
 	for i := range zones {
 		zone := &zones[i]
 		zone.share = shares{mean[zone.pool], mean[zone.pool+1]}
+		sums[zone.level].healthy += zone.share.healthy
+		sums[zone.level].degraded += zone.share.degraded
 	}
-	recomputeLoads(levels, zones)
+	roundToLoads(sums, func(i int, load, degraded uint64) {
+		levels[i].load = load
+		levels[i].degradedLoad = degraded
+	})
 }
 
 // divideDemand returns the divided claim of each demand on the result of [plan.pools]. Without any capacity, there are no claims.

@@ -6,23 +6,22 @@ import (
 	"github.com/federator/federator/catalog"
 )
 
-// choose excludes the regions and zones that must not serve, and decides which drill applies. If the exclusions
+// choose excludes the endpoints that must not serve. If the exclusions
 // together would leave no endpoint, the later ones are ignored. Add any new cause to [excludesNothing] too.
 func (p *plan) choose() {
 	p.excludeForbidden()
+	p.excludeReplaced()
 	p.excludeUnreachable()
 	p.excludeOutRegions()
 	p.dropOthersIfIsolated()
 	p.reachesAvailable = p.anyAvailable()
 	p.panicBefore = p.plainPanic()
 	unavoidable := len(p.omitted)
-	p.evacuate()
+	p.exclude(p.evacuations())
 	p.dropZeroWeights()
-	p.excludeFailing() // localities with an open breaker
-	p.excludeHeld()    // localities that have failed, and whose failback the policy delays
-	p.admitDrill()
+	p.exclude(slices.Concat(p.breakers(), p.holds(), p.drills()))
 	p.takeDetour()
-	p.excludesOnPurpose = len(p.omitted) > unavoidable || p.drill != nil || p.hasLastResort
+	p.excludesOnPurpose = len(p.omitted) > unavoidable || p.hasLastResort
 }
 
 // excludeForbidden applies the exclusions that are never ignored: a pinned region and failoverRegions.
@@ -32,7 +31,7 @@ func (p *plan) excludeForbidden() {
 		switch {
 		case p.in.Pin != "" && r.name != p.in.Pin:
 			p.omit(r, NotPinned)
-		case len(p.policy.FailoverRegions) > 0 && !slices.Contains(p.policy.FailoverRegions, r.name):
+		case !p.policy.Allows(r.name):
 			p.omit(r, NotAllowed)
 		}
 	}
@@ -80,7 +79,7 @@ func (p *plan) dropZeroWeights() {
 	if len(p.policy.Weights) == 0 {
 		return
 	}
-	applies := p.canApplyZeroWeights(func(zone *zonePlan) endpointCounts { return zone.endpointCounts })
+	applies := p.canApplyZeroWeights()
 	for i := range p.zones {
 		zone := &p.zones[i]
 		if !p.isIncluded(zone) || zone.weight > 0 {
@@ -100,22 +99,15 @@ func (p *plan) dropZeroWeights() {
 	}
 }
 
-// canApplyZeroWeights reports whether the zones with weight 0 can be excluded. That requires a remaining zone with a positive
-// weight, and must not lower the [prospect]. remains counts the endpoints that a zone has left.
-func (p *plan) canApplyZeroWeights(remains func(*zonePlan) endpointCounts) bool {
-	var weighted, all endpointCounts
+// canApplyZeroWeights reports whether the zones with weight 0 can be excluded, in addition to some scopes.
+func (p *plan) canApplyZeroWeights(without ...catalog.Scope) bool {
+	var weighted endpointCounts
 	for i := range p.zones {
-		zone := &p.zones[i]
-		if !p.isIncluded(zone) {
-			continue
-		}
-		counts := remains(zone)
-		all.add(counts)
-		if zone.weight > 0 {
-			weighted.add(counts)
+		if zone := &p.zones[i]; zone.weight > 0 {
+			weighted.add(p.remaining(zone, without...))
 		}
 	}
-	return weighted.total > 0 && weighted.prospect() >= all.prospect()
+	return leavesEnough(ZeroWeight, p.countRemaining(without...), weighted)
 }
 
 func (p *plan) anyIncludedRegion(ok func(*region) bool) bool {

@@ -18,13 +18,11 @@ type demandPart struct {
 	everyVersion bool
 	// otherVersionsShare is the share of the unreported demand that goes to other versions, in parts per million.
 	otherVersionsShare uint64
-	// none is set where another resolution has already applied the capacity.
-	none bool
 }
 
 // demand returns the demand of the clients that compete for the plan's zones, with one entry for each locality.
 func (p *plan) demand() []catalog.Demand {
-	if p.demandPart.none {
+	if p.outer != nil { // that resolution has applied the capacity
 		return nil
 	}
 	all := slices.Grow(p.unreportedDemand(), len(p.in.Service.Demand))
@@ -177,8 +175,7 @@ func Loads(in Input) []Load {
 // loadsOfOneDivision reads the shares of all clients from a single division. It returns nil unless they all compete for the same zones.
 func (p *plan) loadsOfOneDivision() []Load {
 	s, c := p.in.Service, p.in.Conditions
-	isPartial := func(e *catalog.ActiveEvacuation) bool { return e.Share < Unit }
-	isMixed := len(s.Versions)+len(p.in.Backends) > 0 || slices.ContainsFunc(s.Evacuations, isPartial)
+	isMixed := len(s.Versions)+len(p.in.Backends) > 0
 	variesByRegion := len(s.Breakers)+len(s.Holds) > 0 || c.Topology != nil || c.Isolated
 	if isMixed || variesByRegion || !p.followsCapacity() {
 		return nil
@@ -186,11 +183,8 @@ func (p *plan) loadsOfOneDivision() []Load {
 	defer p.release(p.borrow())
 	p.gather()
 	p.choose()
-	if !p.anyAvailable() || p.panicVaries || p.drill != nil && p.drill.Share < Unit {
+	if !p.anyAvailable() || p.panicVaries || len(p.partial) > 0 {
 		return nil
-	}
-	if p.drill != nil {
-		p.removeDrilledScope()
 	}
 	known := p.demand()
 	demand := p.withArrivals(known)
@@ -274,7 +268,7 @@ func (l *Locality) emptyLoad(c *catalog.Capacity) Load {
 	load := Load{Locality: l.Locality, Version: l.Version}
 	for i := range l.Endpoints {
 		e := &l.Endpoints[i]
-		if removedByDrill := e.Drilled && l.Serving&ServeUndrilled != 0; removedByDrill || !e.Health.Available() {
+		if !e.Health.Available() {
 			continue
 		}
 		capacity := float64(capacityOf(c, weightOf(e.Endpoint)))

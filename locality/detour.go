@@ -19,7 +19,7 @@ func (p *plan) takeDetour() {
 	isSilent := func(r *region) bool { return detours[r.name].Moves(p.in.Service.Name) }
 	isTarget := func(zone *zonePlan) bool {
 		_, isAvoided := detours[zone.Region]
-		return !isAvoided && !zone.lastResort && p.undrilled(zone).available() > 0
+		return !isAvoided && !zone.lastResort && zone.available() > 0
 	}
 	if !p.anyIncludedRegion(isSilent) || !p.anyIncludedZone(isTarget) {
 		return

@@ -24,7 +24,7 @@ func (p *plan) doubtedState(b *catalog.Backend, i int) endpointState {
 	case !p.hasOneActiveRegion():
 	case slices.Contains(p.servingRegions(), b.Region): // it is not missed, so nothing spills over
 		return endpointState{health: b.HealthOf(i), closed: true, uncounted: true}
-	case b.IsPaused(i), p.policy.HasFixedOrder() && slices.Index(p.regionOrder(), b.Region) == 0:
+	case b.IsPaused(i), p.policy.HasFixedOrder() && slices.Index(p.policy.OrderFrom(p.client.Region), b.Region) == 0:
 		return endpointState{health: catalog.Healthy}
 	}
 	return endpointState{health: b.HealthOf(i), closed: b.IsPaused(i) && !p.usesUnreached}

@@ -30,7 +30,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 		name             string
 		in               Input
 		want             []prioritySummary
-		omitted, ignored []exclusion
+		omitted, ignored []exclusionSummary
 	}{
 		{
 			name: "a region",
@@ -39,7 +39,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name: "a zone",
@@ -49,7 +49,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "us-west/a", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west/a", Cause: Drilled}},
 		},
 		{
 			name: "a cluster that has a zone to itself",
@@ -58,7 +58,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "us-west, cluster us-west-2", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west, cluster us-west-2", Cause: Drilled}},
 		},
 		{
 			// The client has no zone, so both zones share a priority. Each has two endpoints left.
@@ -69,7 +69,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				Load:       100,
 				Localities: []localityShare{{At: "us-west/a", Percent: 50}, {At: "us-west/b", Percent: 50}},
 			}},
-			omitted: []exclusion{{At: "us-west, cluster us-west-2", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west, cluster us-west-2", Cause: Drilled}},
 		},
 		{
 			name: "a region, of one service",
@@ -78,7 +78,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name: "a drill of another service has no effect",
@@ -104,7 +104,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 			name:    "beside an evacuation",
 			in:      threeRegions().evacuate("eu-central", fromTheStart).drill("d", "us-west", 100),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Drilled}},
 		},
 		{
 			// The evacuations apply first and leave only us-west, so the drill would remove the last endpoints.
@@ -114,8 +114,8 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "asia-east", Cause: Evacuated}},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Evacuated}, {At: "asia-east", Cause: Evacuated}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name: "ignored if only endpoints of unknown health would remain",
@@ -124,7 +124,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
 			},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			// Only unhealthy endpoints would remain.
@@ -134,13 +134,13 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
 			},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name:    "applies if no endpoint is available anyway",
 			in:      world("eu-central/a uu", "us-west/a uu").drill("d", "us-west", 100),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name: "only the earliest drill applies",
@@ -150,8 +150,8 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "eu-central", Cause: Drilled}},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would be the second drill on the service, beside d1"}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Drilled}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would be the second drill on the service, beside d1"}},
 		},
 		{
 			name: "simultaneous drills are ordered by ID",
@@ -161,8 +161,8 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "eu-central", Cause: Drilled}},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would be the second drill on the service, beside d1"}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Drilled}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would be the second drill on the service, beside d1"}},
 		},
 		{
 			name: "a drill with share 0 does not block another",
@@ -172,7 +172,7 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "eu-central", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Drilled}},
 		},
 		{
 			name: "ignored for a name that is pinned to its region",
@@ -181,14 +181,14 @@ func TestDrillExcludesItsScope(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "us-west/b", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "asia-east", Cause: NotPinned}, {At: "eu-central", Cause: NotPinned}},
-			ignored: []exclusion{{At: "us-west/a", Cause: Drilled, Rule: "does not apply to a name that asks for region us-west"}},
+			omitted: []exclusionSummary{{At: "asia-east", Cause: NotPinned}, {At: "eu-central", Cause: NotPinned}},
+			ignored: []exclusionSummary{{At: "us-west/a", Cause: Drilled, Rule: "does not apply to a name that asks for region us-west"}},
 		},
 		{
 			name:    "no effect on a name that is pinned to another region",
 			in:      pinned(threeRegions(), "eu-central").drill("d", "us-west", 100),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "asia-east", Cause: NotPinned}, {At: "us-west", Cause: NotPinned}},
+			omitted: []exclusionSummary{{At: "asia-east", Cause: NotPinned}, {At: "us-west", Cause: NotPinned}},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -206,8 +206,8 @@ func TestDrillExcludesItsScope(t *testing.T) {
 	}
 }
 
-// Two clusters share the zone us-west/a, and a drill takes all traffic from one of them, us-west-2. Its three endpoints stay in the
-// result with weight 0, and no longer count towards the zone's health. One of the other two is healthy. A zone keeps 1.4 times its
+// Two clusters share the zone us-west/a, and a drill takes all traffic from one of them, us-west-2. Its three endpoints leave the
+// result, and no longer count towards the zone's health. One of the other two is healthy. A zone keeps 1.4 times its
 // healthy fraction of the traffic, here 70 %. Each letter is an endpoint: h healthy, u unhealthy.
 func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	const percent = 100
@@ -218,18 +218,12 @@ func TestDrillOfClusterKeepsOtherClustersInItsZone(t *testing.T) {
 	if l.Total != 2 || l.Healthy != 1 {
 		t.Errorf("%d of %d endpoints are healthy, want 1 of 2", l.Healthy, l.Total)
 	}
-	if l.Drilled != 3 || len(l.Endpoints) != 5 {
-		t.Errorf("%d of %d listed endpoints are drilled, want 3 of 5", l.Drilled, len(l.Endpoints))
-	}
-	if want := ServeHealthy | ServeUndrilled; l.Serving != want {
-		t.Errorf("serving %s, want %s", l.Serving, want)
-	}
 	if l.Weight != 700_000 {
 		t.Errorf("the zone's share is %d ppm, want 70 %%", l.Weight)
 	}
 	for _, e := range l.Endpoints {
-		if e.Drilled != (e.Cluster == "us-west-2") || e.Drilled && e.Weight > 0 {
-			t.Errorf("%s of %s: drilled %v, weight %d; want only us-west-2 drilled, with weight 0", e.ID, e.Cluster, e.Drilled, e.Weight)
+		if e.Cluster == "us-west-2" {
+			t.Errorf("%s of the drilled cluster is listed", e.ID)
 		}
 	}
 }
@@ -356,8 +350,8 @@ func TestConcurrentExclusionsNeverDrainAService(t *testing.T) {
 		for i := range 3 {
 			in.drill(fmt.Sprintf("e%d", i), drawScope(t), 100, func(d *catalog.DrillInForce) { d.Forced = rapid.Bool().Draw(t, "forced") })
 		}
-		drills, evacuations := in.Conditions.Drills, in.Conditions.Evacuations
-		in.Conditions.Drills, in.Conditions.Evacuations = nil, nil
+		drills, evacuations := in.Conditions.Drills, in.Service.Evacuations
+		in.Conditions.Drills, in.Service.Evacuations = nil, nil
 		plain := Resolve(in)
 		for _, region := range []string{"us-west", "eu-central"} {
 			regionView := in
@@ -365,8 +359,9 @@ func TestConcurrentExclusionsNeverDrainAService(t *testing.T) {
 			regionView.Conditions = &c
 			drillID := func(d catalog.DrillInForce) string { return d.ID }
 			c.Drills = rapid.SliceOfNDistinct(rapid.SampledFrom(drills), 0, len(drills), drillID).Draw(t, "drills of "+region)
-			c.Evacuations = maps.Clone(evacuations)
-			maps.DeleteFunc(c.Evacuations, func(string, catalog.Evacuation) bool { return rapid.Bool().Draw(t, "not received") })
+			regionView.Service = new(*in.Service)
+			isMissed := func(*catalog.ActiveEvacuation) bool { return rapid.Bool().Draw(t, "not received") }
+			regionView.Service.Evacuations = slices.DeleteFunc(slices.Clone(evacuations), isMissed)
 			checkExclusionsAreSafe(t, regionView, plain)
 			checkInvariants(t, regionView, Resolve(regionView))
 		}
@@ -376,7 +371,7 @@ func TestConcurrentExclusionsNeverDrainAService(t *testing.T) {
 // checkExclusionsAreSafe compares the resolution of in with plain, which is that without any drill or evacuation.
 func checkExclusionsAreSafe(t *rapid.T, in Input, plain Resolution) {
 	res := Resolve(in)
-	if res.Empty() && !plain.Empty() && (res.Drill != nil || len(in.Conditions.Evacuations) == 0) {
+	if res.Empty() && !plain.Empty() && (res.Drill != nil || len(in.Service.Evacuations) == 0) {
 		t.Fatalf("the exclusions left no endpoint: %s became %s", formatPriorities(plain), formatPriorities(res))
 	}
 	j := Safety(in)
@@ -384,7 +379,7 @@ func checkExclusionsAreSafe(t *rapid.T, in Input, plain Resolution) {
 		t.Fatalf("Safety and Resolve disagree: %+v and %+v", j, res)
 	}
 	anyForced := slices.ContainsFunc(in.Conditions.Drills, func(d catalog.DrillInForce) bool { return d.Forced })
-	for _, e := range in.Conditions.Evacuations {
+	for _, e := range in.Service.Evacuations {
 		anyForced = anyForced || e.Forced
 	}
 	anyApplied := res.Drill != nil || slices.ContainsFunc(res.Omitted, func(o Omission) bool { return o.Cause == Evacuated })
@@ -428,17 +423,15 @@ func TestDrillPrecedenceAndIgnoredDrills(t *testing.T) {
 		withoutIgnored := in
 		c := *in.Conditions
 		withoutIgnored.Conditions = &c
-		c.Evacuations = maps.Clone(c.Evacuations)
 		if res.Drill == nil {
 			c.Drills = nil
 		} else {
 			c.Drills = []catalog.DrillInForce{*first}
 		}
-		for _, o := range res.Ignored {
-			if o.Cause == Evacuated {
-				delete(c.Evacuations, o.Region)
-			}
-		}
+		withoutIgnored.Service = new(*in.Service)
+		withoutIgnored.Service.Evacuations = slices.DeleteFunc(slices.Clone(in.Service.Evacuations), func(e *catalog.ActiveEvacuation) bool {
+			return slices.ContainsFunc(res.Ignored, func(o Omission) bool { return o.Evacuation == e.Object.Name })
+		})
 		other := Resolve(withoutIgnored)
 		// Clear the fields that are expected to differ.
 		res.in, other.in = Input{}, Input{}

@@ -106,6 +106,22 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 			},
 		},
 		{
+			name: "a drill of the same scope",
+			in:   twoZones().evacuateScope("us-west", 20).drill("d", "us-west", 50),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 50},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 50},
+			},
+		},
+		{
+			name: "to a region with the weight 0",
+			in:   twoZones().policy(catalog.Policy{Weights: weights("us-west/a", 1, "us-west/b", 0, "eu-central", 0)}).evacuateScope("us-west", 30),
+			want: []destination{
+				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 30},
+				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 70},
+			},
+		},
+		{
 			name: "a drilled cluster",
 			in:   twoClusters().evacuateScope("us-west cluster us-west-2", 100).drill("d", "us-west", 50),
 			want: []destination{
@@ -169,13 +185,13 @@ func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 		name    string
 		in      Input
 		want    []destination
-		ignored []exclusion
+		ignored []exclusionSummary
 	}{
 		{
 			name:    "a safety rule",
 			in:      twoZones().policy(twoNeeded).evacuateScope("us-west", 5),
 			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: broken}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated, Rule: broken}},
 		},
 		{
 			name: "forced",
@@ -190,27 +206,27 @@ func TestScopedEvacuationIsCheckedAsIfComplete(t *testing.T) {
 			name:    "the later of two",
 			in:      twoZones().policy(twoNeeded).evacuateScope("us-west/b", 5).evacuateScope("us-west/a", 100),
 			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
-			ignored: []exclusion{{At: "us-west/a", Cause: Evacuated, Rule: broken}},
+			ignored: []exclusionSummary{{At: "us-west/a", Cause: Evacuated, Rule: broken}},
 		},
 		{
 			name:    "a drill after it",
 			in:      twoZones().policy(twoNeeded).evacuateScope("us-west/b", 5).drill("d", "us-west/a", 100),
 			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
-			ignored: []exclusion{{At: "us-west/a", Cause: Drilled, Rule: broken}},
+			ignored: []exclusionSummary{{At: "us-west/a", Cause: Drilled, Rule: broken}},
 		},
 		{
 			// Force overrides safety rules, but never removes the last healthy endpoint.
 			name:    "the last endpoints",
 			in:      world("eu-central/a u", "us-west/a h").evacuateScope("us-west/a", 50, force),
 			want:    []destination{{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 100}},
-			ignored: []exclusion{{At: "us-west/a", Cause: Evacuated}},
+			ignored: []exclusionSummary{{At: "us-west/a", Cause: Evacuated}},
 		},
 		{
 			// Both together would leave no endpoint. The operator's evacuation wins, although it began an hour later.
 			name:    "an operator comes before a namespace",
 			in:      twoZones().evacuateScope("eu-central", 100, fromNamespace).evacuate("us-west", time.Hour),
 			want:    []destination{{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 100}},
-			ignored: []exclusion{{At: "eu-central", Cause: Evacuated}},
+			ignored: []exclusionSummary{{At: "eu-central", Cause: Evacuated}},
 		},
 	} {
 		res := Resolve(tt.in)
@@ -240,7 +256,7 @@ func TestScopedEvacuationsNeverEmptyAService(t *testing.T) {
 			t.Fatalf("the shares add up to %f, want one Unit", total)
 		}
 		for _, e := range in.Service.Evacuations {
-			ignored := slices.ContainsFunc(res.Ignored, scoped(e).omission().sameExclusion)
+			ignored := slices.ContainsFunc(res.Ignored, func(o Omission) bool { return o.Evacuation == e.Object.Name })
 			if kept := scopeShare(res, e.Scope); !ignored && kept > float64(Unit-e.Share)+10 { // 10 ppm for rounding
 				t.Fatalf("%s should lose %d parts of its traffic, and keeps %f parts of all traffic", e.Scope, e.Share, kept)
 			}

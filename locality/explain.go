@@ -28,10 +28,10 @@ const (
 
 // Step describes one inclusion or exclusion.
 type Step struct {
-	Kind StepKind `json:"kind"`
+	Kind StepKind
 	// Locality is the region or region/zone that the step is about, if any.
-	Locality string `json:"locality,omitempty"`
-	Text     string `json:"text"`
+	Locality string
+	Text     string
 }
 
 // maxNamed limits how many endpoints of one locality are named one by one.
@@ -119,7 +119,8 @@ func (e *explainer) context() {
 	}
 	e.pinAndIsolation()
 	if d := e.res.Drill; d != nil {
-		e.addStep(StepContext, omissionOf(d).String(), "drill %s takes %s of the traffic of %s away", d.ID, percent(d.Share), omissionOf(d))
+		at := omissionOf(d.Scope, Drilled, d.Share).String()
+		e.addStep(StepContext, at, "drill %s takes %s of the traffic of %s away", d.ID, percent(d.Share), at)
 	}
 }
 
@@ -131,10 +132,6 @@ func (e *explainer) pinAndIsolation() {
 		e.addStep(StepContext, c.Region, "this region is isolated: no other region answers, so the fault is probably here. "+
 			"%s is preferred, and the state of the other regions may be out of date", c.Region)
 	}
-}
-
-func omissionOf(d *Drill) Omission {
-	return drillOmission(&catalog.DrillInForce{ID: d.ID, Scope: d.Scope}, "")
 }
 
 // policyOrigin says which cluster the policy comes from, if it is not an operator's.
@@ -250,25 +247,11 @@ func (e *explainer) locality(p *Priority, l *Locality) {
 	if l.Admitted < Unit {
 		text += fmt.Sprintf("; ramping up: %s of its healthy capacity is admitted so far", percent(l.Admitted))
 	}
-	if l.Drilled > 0 {
-		text += e.drillEffect(l)
-	}
 	if l.Stale {
 		text += "; stale: " + e.staleness(l)
 	}
 	e.addStep(StepLocality, l.String(), "%s", text)
 	e.endpoints(l)
-}
-
-func (e *explainer) drillEffect(l *Locality) string {
-	d := e.res.Drill
-	switch {
-	case l.Serving&ServeUndrilled != 0: // the l.Drilled endpoints in the drill's scope get no traffic, and are not in l.Total
-		return fmt.Sprintf("; drill %s has taken out %d more", d.ID, l.Drilled)
-	case l.Drilled < l.Total:
-		return fmt.Sprintf("; drill %s takes %s of what %d of them would get", d.ID, percent(d.Share), l.Drilled)
-	}
-	return fmt.Sprintf("; drill %s takes %s of what it would get", d.ID, percent(d.Share))
 }
 
 func (e *explainer) reason(l *Locality) string {
@@ -315,12 +298,8 @@ func (e *explainer) endpoints(l *Locality) {
 		if ep.Weight > 0 {
 			continue
 		}
-		why := ep.Health.String()
-		if ep.Drilled && l.Serving&ServeUndrilled != 0 {
-			why = "drill " + e.res.Drill.ID
-		}
 		if idle++; idle <= maxNamed {
-			e.addStep(StepEndpoint, l.String(), "%s (%s, cluster %s) not used: %s", ep.ID, ep.AddressInOwnNetwork().Addr(), ep.Cluster, why)
+			e.addStep(StepEndpoint, l.String(), "%s (%s, cluster %s) not used: %s", ep.ID, ep.AddressInOwnNetwork().Addr(), ep.Cluster, ep.Health)
 		}
 	}
 	if idle > maxNamed {

@@ -1,7 +1,6 @@
 package locality
 
 import (
-	"encoding/json"
 	"flag"
 	"os"
 	"path/filepath"
@@ -93,17 +92,6 @@ func TestExplain(t *testing.T) {
 			golden(t, filepath.Join("explain", name+".txt"), strings.Join(out, "\n")+"\n")
 		})
 	}
-}
-
-// Each letter is an endpoint: h healthy, d degraded, u unhealthy.
-func TestResolutionJSON(t *testing.T) {
-	// The client is in us-west/a. asia-east is evacuated since the time 0. testdata/resolution.json pins the JSON form.
-	in := world("asia-east/a h", "eu-central/a dd", "us-west/a hu").evacuate("asia-east", 0)
-	got, err := json.MarshalIndent(Resolve(in), "", "  ")
-	if err != nil {
-		t.Fatal(err)
-	}
-	golden(t, "resolution.json", string(got)+"\n")
 }
 
 func golden(t *testing.T, name, got string) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/lists"
 )
 
 // ignored explains, for [Explain], why a locality gets traffic although it should have been excluded.
@@ -49,11 +50,7 @@ func (e *explainer) cause(o Omission) string {
 	case WeIsolated:
 		return "this region is isolated and has usable endpoints"
 	case Evacuated:
-		if ev := e.res.scopedEvacuation(o); ev != nil {
-			return evacuatedUntil(ev.Until(), ev.Reason)
-		}
-		ev := e.conditions().Evacuations[o.Region]
-		return evacuatedUntil(ev.Until(), ev.Reason)
+		return e.evacuatedUntil(o)
 	case Held:
 		return e.held(o.Locality)
 	case ZeroWeight:
@@ -70,19 +67,21 @@ func (e *explainer) cause(o Omission) string {
 	return o.Cause.String()
 }
 
-func evacuatedUntil(until time.Time, reason string) string {
-	text := "evacuated until " + until.UTC().Format(time.RFC3339)
-	if reason != "" {
-		text += fmt.Sprintf(" (%q)", reason)
+func (e *explainer) evacuatedUntil(o Omission) string {
+	ev := lists.First(e.res.in.Service.Evacuations, func(ev *catalog.ActiveEvacuation) bool { return ev.Object.Name == o.Evacuation })
+	text := "evacuated until " + ev.Until().UTC().Format(time.RFC3339)
+	if ev.Reason != "" {
+		text += fmt.Sprintf(" (%q)", ev.Reason)
 	}
 	return text
 }
 
 // partialEvacuations reports the evacuations that move only part of the traffic, and so omit nothing.
 func (e *explainer) partialEvacuations() {
-	for _, ev := range e.res.partialEvacuations() {
-		at := scoped(ev).omission().String()
-		e.addStep(StepContext, at, "%s loses %s of its traffic: it is partly %s", at, percent(ev.Share), evacuatedUntil(ev.Until(), ev.Reason))
+	for _, o := range e.res.partial {
+		if o.Cause == Evacuated {
+			e.addStep(StepContext, o.String(), "%s loses %s of its traffic: it is partly %s", o, percent(o.Share), e.evacuatedUntil(o))
+		}
 	}
 }
 

@@ -154,3 +154,11 @@ func loadByHealth(levels []level, overprovisioning, admittedHealth uint64) {
 		levels[i].load = levels[i].healthyLoad + levels[i].degradedLoad
 	}
 }
+
+// roundToLoads turns the shares of the levels into whole percentages that add up to 100. degraded is a part of load.
+func roundToLoads(levels []shares, set func(i int, load, degraded uint64)) {
+	prorate(100, len(levels), func(i int) uint64 { return levels[i].sum() }, func(i int, load uint64) {
+		all := max(1, levels[i].sum())
+		set(i, load, (load*levels[i].degraded+all/2)/all)
+	})
+}

@@ -59,32 +59,33 @@ type Factors map[catalog.Locality]uint32
 // Resolution says where the clients of one service in one locality are sent.
 // Everything in it is ordered and depends on the [Input] alone.
 type Resolution struct {
-	Service catalog.ServiceName `json:"service"`
-	Client  catalog.Locality    `json:"client"`
+	Service catalog.ServiceName
+	Client  catalog.Locality
 	// Policy is the name of the policy in effect, "" for the built-in defaults.
-	Policy string `json:"policy,omitempty"`
+	Policy string
 	// Priorities is the failover order. No priority is empty, and the loads add up to 100.
-	Priorities []Priority `json:"priorities,omitempty"`
+	Priorities []Priority
 	// Omitted lists the localities that must not serve, and why.
-	Omitted []Omission `json:"omitted,omitempty"`
+	Omitted []Omission
 	// Ignored lists the exclusions that were not applied, because they would have left no endpoint
 	// or broken a safety rule.
-	Ignored []Omission `json:"ignored,omitempty"`
+	Ignored []Omission
 	// Stale is true if some traffic goes to endpoints whose state cannot be confirmed now.
-	Stale bool `json:"stale,omitempty"`
+	Stale bool
 	// Degraded is true if some traffic goes to degraded endpoints.
-	Degraded bool `json:"degraded,omitempty"`
+	Degraded bool
 	// Panic is true if some traffic goes to a priority in panic mode.
-	Panic bool `json:"panic,omitempty"`
+	Panic bool
 	// Drill is the drill that applies to the service. It is nil if the drill is ignored, or if its scope has no endpoint
 	// that this client could use.
-	Drill *Drill `json:"drill,omitempty"`
+	Drill *Drill
 	// Versions lists the backends of the splits that apply, including those without traffic.
-	Versions []Version `json:"versions,omitempty"`
+	Versions []Version
 	// Unsplit says why the service's own endpoints are used although it has a split.
-	Unsplit string `json:"unsplit,omitempty"`
+	Unsplit string
 
 	in       Input
+	partial  []Omission // see [plan.partial]
 	laneless []lanelessEndpoint
 	// trustsDoubted is true if endpoints count as healthy only because there are no others; see doubt.go.
 	trustsDoubted bool
@@ -92,42 +93,42 @@ type Resolution struct {
 
 // Version is one backend of a split. Its shares are in parts per million.
 type Version struct {
-	Service catalog.ServiceName `json:"service"`
+	Service catalog.ServiceName
 	// Cluster is set if only the endpoints of that cluster serve.
-	Cluster string `json:"cluster,omitempty"`
+	Cluster string
 	// Configured is the backend's share of the split by its weight, and Achieved the share that it
 	// gets now. A cluster's split divides only the traffic that the cluster receives.
-	Configured uint32 `json:"configured"`
-	Achieved   uint32 `json:"achieved"`
+	Configured uint32
+	Achieved   uint32
 	// Share is the backend's share of all traffic.
-	Share uint32 `json:"share"`
+	Share uint32
 	// Reason says why the backend gets less than its configured share.
-	Reason string `json:"reason,omitempty"`
+	Reason string
 }
 
 // Drill describes the effect of a drill on one service.
 type Drill struct {
-	ID    string        `json:"id"`
-	Scope catalog.Scope `json:"scope"`
+	ID    string
+	Scope catalog.Scope
 	// Share is the part of its traffic that the scope loses, in parts per million.
-	Share uint32 `json:"share"`
+	Share uint32
 	// LossPanics is true if a real loss of the scope would leave the service in panic mode. The drill itself never causes that.
-	LossPanics bool `json:"lossPanics,omitempty"`
+	LossPanics bool
 }
 
 // Priority is one level of the failover order.
 type Priority struct {
 	// Load is the percentage of all traffic that this priority gets, and
 	// DegradedLoad the part of it that goes to degraded endpoints.
-	Load         uint32 `json:"load"`
-	DegradedLoad uint32 `json:"degradedLoad,omitempty"`
+	Load         uint32
+	DegradedLoad uint32
 	// Health is min(100, floor(overprovisioning * healthy / total)), before any ramp.
-	Health uint32 `json:"health"`
+	Health uint32
 	// Panic is true if this priority ignores health checks. Pods that are not ready still get no traffic.
-	Panic bool `json:"panic,omitempty"`
+	Panic bool
 	// Weighted is true if the policy's weights divide this priority among its regions.
-	Weighted   bool       `json:"weighted,omitempty"`
-	Localities []Locality `json:"localities"`
+	Weighted   bool
+	Localities []Locality
 }
 
 // Locality is one (region, zone) of a priority. A (region, zone) appears at most once in a
@@ -135,39 +136,35 @@ type Priority struct {
 type Locality struct {
 	catalog.Locality
 	// Version is the version that all its endpoints belong to; see [Endpoint.Version].
-	Version *traffic.Target `json:"version,omitempty"`
+	Version *traffic.Target
 	// OwnCluster is true if it holds the endpoints of the client's cluster, which are preferred.
-	OwnCluster bool `json:"ownCluster,omitempty"`
+	OwnCluster bool
 	// Why is the reason for the region's rank. RTT is set if that is [ByMeasurement].
-	Why Reason        `json:"why"`
-	RTT time.Duration `json:"rtt,omitempty"`
+	Why Reason
+	RTT time.Duration
 	// Configured is the locality's share of its priority regardless of health, in parts per million. It follows the policy's
 	// weights, or by default the weights of the endpoints.
-	Configured uint32 `json:"configured"`
+	Configured uint32
 	// Weight is the effective share of all traffic, in parts per million.
-	Weight uint32 `json:"weight"`
+	Weight uint32
 	// Serving tells which of its endpoints serve.
-	Serving Serving `json:"serving"`
+	Serving Serving
 	// Total, Healthy and Degraded count endpoints.
-	Total    int `json:"total"`
-	Healthy  int `json:"healthy"`
-	Degraded int `json:"degraded,omitempty"`
-	// Drilled counts the endpoints that the drill takes traffic from. If it takes all their traffic, they remain in
-	// Endpoints but do not count in Total.
-	Drilled int `json:"drilled,omitempty"`
+	Total    int
+	Healthy  int
+	Degraded int
 	// Admitted is the part of the healthy capacity that is let in, in parts per
 	// million; less than [Unit] while the locality ramps up.
-	Admitted uint32 `json:"admitted"`
+	Admitted uint32
 	// Stale is true if the state of some of these endpoints cannot be confirmed now.
-	Stale     bool       `json:"stale,omitempty"`
-	Endpoints []Endpoint `json:"endpoints"`
+	Stale     bool
+	Endpoints []Endpoint
 }
 
 // uncounted returns how many of the endpoints in Total are starting or stopping.
 func (l *Locality) uncounted() (n int) {
 	for i := range l.Endpoints {
-		e := &l.Endpoints[i]
-		if removedByDrill := e.Drilled && l.Serving&ServeUndrilled != 0; e.Uncounted && !removedByDrill {
+		if l.Endpoints[i].Uncounted {
 			n++
 		}
 	}
@@ -178,49 +175,52 @@ func (l *Locality) uncounted() (n int) {
 // the zero value, its Port is 0, and Remote says how to reach it.
 type Endpoint struct {
 	*catalog.Endpoint
-	Cluster string `json:"cluster"`
+	Cluster string
 	// Weight is the endpoint's share relative to the others in its locality, or 0 if it gets no
 	// traffic. The configured weight is Endpoint.Weight.
-	Weight uint32 `json:"weight"`
+	Weight uint32
 	// Health is the effective health.
-	Health catalog.Health `json:"health"`
+	Health catalog.Health
 	// Uncounted is true if the endpoint is starting or stopping, and so does not lower the health of its priority.
-	Uncounted bool `json:"uncounted,omitempty"`
-	// Drilled is true if the endpoint is in the scope of [Resolution.Drill].
-	Drilled bool `json:"drilled,omitempty"`
-	// Evacuating is the part of its traffic that a partial evacuation moves, in parts per million.
-	Evacuating uint32 `json:"evacuating,omitempty"`
+	Uncounted bool
+	// Leaving is the part of its traffic that a partial exclusion moves, in parts per million.
+	Leaving uint32
 	// Port is the number to connect to. It is 0 if [Input.Port] is 0, or if the endpoint's
 	// cluster does not expose that port.
-	Port uint16 `json:"port,omitempty"`
+	Port uint16
 	// Version is the backend that the endpoint belongs to, as a key of catalog.Service.Versions.
 	// It is nil if the endpoint belongs to the service itself. Compare versions by value.
-	Version *traffic.Target `json:"version,omitempty"`
+	Version *traffic.Target
 	// Remote is set if the client reaches the endpoint through gateways.
-	Remote *Remote `json:"remote,omitempty"`
+	Remote *Remote
 }
 
 // Omission is an excluded locality. Zone is empty if the whole region is excluded. Cluster is set if a drill or an
 // evacuation excludes only the endpoints of that cluster.
 type Omission struct {
 	catalog.Locality
-	Cluster string `json:"cluster,omitempty"`
-	Cause   Cause  `json:"cause"`
+	Cluster string
+	Cause   Cause
+	// Share is the part of its traffic that an evacuation, a breaker, a hold or a drill takes, in parts per million. It is 0 for the
+	// other causes, which take all.
+	Share uint32
 	// Drill is the ID of the drill, if that is the cause.
-	Drill string `json:"drill,omitempty"`
-	// Evacuation is the name of the object of a scoped evacuation, if that is the cause.
-	Evacuation string `json:"evacuation,omitempty"`
+	Drill string
+	// Evacuation is the name of the evacuation's object, if that is the cause.
+	Evacuation string
 	// Rule explains why the exclusion was ignored. It begins with a verb, as in "would leave 1
 	// region serving, the policy asks for 2". It is empty if the exclusion would have left no
 	// usable endpoint.
-	Rule string `json:"rule,omitempty"`
+	Rule string
 	// Version names the backend for which an exclusion was ignored, unless that is the service itself.
-	Version string `json:"version,omitempty"`
+	Version string
 }
 
 // String returns what is left out, such as "us-west/a" or "us-west, cluster west-1".
-func (o Omission) String() string {
-	return catalog.Scope{Region: o.Region, Zone: o.Zone, Cluster: o.Cluster}.String()
+func (o Omission) String() string { return o.scope().String() }
+
+func (o Omission) scope() catalog.Scope {
+	return catalog.Scope{Region: o.Region, Zone: o.Zone, Cluster: o.Cluster}
 }
 
 // Serving is a bit set that says which endpoints of a locality get traffic.
@@ -231,31 +231,7 @@ const (
 	ServeHealthy  Serving = 1 << iota // the healthy endpoints
 	ServeDegraded                     // the degraded endpoints
 	ServeAll                          // all endpoints, in panic mode
-	// ServeUndrilled excludes the endpoints that a drill has removed.
-	ServeUndrilled
 )
-
-// String returns "none", "healthy", "degraded", "healthy+degraded" or "all". It appends ", undrilled" if [ServeUndrilled] is
-// set.
-func (s Serving) String() string {
-	if s&ServeUndrilled != 0 {
-		return (s &^ ServeUndrilled).String() + ", undrilled"
-	}
-	switch {
-	case s&ServeAll != 0:
-		return "all"
-	case s == ServeHealthy|ServeDegraded:
-		return "healthy+degraded"
-	case s == ServeHealthy:
-		return "healthy"
-	case s == ServeDegraded:
-		return "degraded"
-	}
-	return "none"
-}
-
-// MarshalText writes the name of the set.
-func (s Serving) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 func (s Serving) includes(h catalog.Health) bool {
 	return s&ServeAll != 0 ||
@@ -275,21 +251,10 @@ const (
 	ByName                      // alphabetical order, if nothing else applies
 )
 
-var reasonNames = [...]string{"same-zone", "same-region", "policy-order", "round-trip-time", "name"}
-
-// String returns the name of the reason.
-func (r Reason) String() string { return nameOf(reasonNames[:], int(r)) }
-
-// MarshalText writes the name of the reason.
-func (r Reason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
-
 // Cause is why a locality is left out.
 type Cause uint8
 
-// The causes. They are applied in this order: NotPinned, NotAllowed, OtherNetwork, RegionOut and
-// NoPath, WeIsolated, Evacuated, ZeroWeight, Failing, Held, Drilled, Detour. The first three always apply, and so does
-// NoPath if there is no gateway port to try. The others are ignored, the last first, if they would leave no endpoint.
-// Evacuations, breakers, holds and drills are also ignored if they would break a safety rule ([Safety]).
+// The causes. [plan.choose] has the order in which they apply.
 const (
 	NotPinned    Cause = iota // the queried name is pinned to another region
 	NotAllowed                // the policy's failoverRegions do not list it
@@ -309,17 +274,7 @@ var causeNames = [...]string{"not-pinned", "not-in-failover-regions", "out", "is
 	"drilled", "failing", "no-path", "other-network", "held", "detour"}
 
 // String returns the name of the cause.
-func (c Cause) String() string { return nameOf(causeNames[:], int(c)) }
-
-// MarshalText writes the name of the cause.
-func (c Cause) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
-
-func nameOf(names []string, i int) string {
-	if i < len(names) {
-		return names[i]
-	}
-	return "invalid"
-}
+func (c Cause) String() string { return causeNames[c] }
 
 // Empty reports whether no endpoint gets traffic: the policy allows none, all are pods that are not ready, or all
 // are dead and panic mode is off.

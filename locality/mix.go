@@ -12,8 +12,8 @@ import (
 	"github.com/federator/federator/internal/lists"
 )
 
-// mixer merges several resolutions for one client into one, each scaled by its portion. Splits, partial evacuations and
-// breakers use it. Each version keeps localities of its own, so that a consumer that divides traffic by locality
+// mixer merges several resolutions for one client into one, each scaled by its portion. Each version of a split keeps
+// localities of its own, so that a consumer that divides traffic by locality
 // follows the split. An endpoint that occurs twice is listed once, with the sum of its shares.
 type mixer struct {
 	res      Resolution
@@ -79,6 +79,9 @@ func (m *mixer) addExclusions(res *Resolution, version string) {
 func (m *mixer) add(res *Resolution, from origin, part portion, skip func(*Endpoint) bool) {
 	m.backends = append(m.backends, res.in.Service.Backends...)
 	m.res.Drill = cmp.Or(m.res.Drill, res.Drill)
+	for _, o := range res.partial {
+		m.res.partial = lists.AppendNew(m.res.partial, o)
+	}
 	if len(res.laneless) > 0 {
 		m.addLaneless(res.laneless)
 	}
@@ -169,26 +172,51 @@ func (m *mixer) finish() Resolution {
 	groups := slices.DeleteFunc(m.groups, func(g *group) bool { return len(g.Endpoints) == 0 })
 	order := m.rank(groups)
 	prorate(Unit, len(groups), func(i int) uint64 { return groups[i].share }, func(i int, part uint64) { groups[i].Weight = uint32(part) })
-	var levels []shares
 	for len(groups) > 0 {
 		n := 1
 		for n < len(groups) && groups[n].level == groups[0].level {
 			n++
 		}
-		levels = append(levels, m.addPriority(groups[:n], order))
+		m.addPriority(groups[:n], order)
 		groups = groups[n:]
 	}
-	if len(levels) > 0 {
-		m.res.Priorities[0].Load = 100 // prorate overwrites this, unless no endpoint can serve
+	if len(m.res.Priorities) > 0 {
+		m.res.Priorities[0].Load = 100 // setLoads overwrites this, unless no endpoint can serve
 	}
-	prorate(100, len(levels), func(i int) uint64 { return levels[i].sum() }, func(i int, load uint64) {
-		p := &m.res.Priorities[i]
-		p.Load = uint32(load)
-		if all := levels[i].sum(); all > 0 {
-			p.DegradedLoad = uint32((load*levels[i].degraded + all/2) / all) // rounded to the nearest percent
-		}
-	})
+	m.res.setLoads()
 	return m.res
+}
+
+// setLoads derives the loads of the priorities, and what holds for the whole resolution, from the shares of the localities.
+func (r *Resolution) setLoads() {
+	levels := make([]shares, len(r.Priorities))
+	for i := range r.Priorities {
+		priority := &r.Priorities[i]
+		for j := range priority.Localities {
+			l := &priority.Localities[j]
+			if l.Weight == 0 {
+				continue
+			}
+			panics := l.Serving&ServeAll != 0
+			var degraded uint64
+			for k := 0; l.Degraded > 0 && !panics && k < len(l.Endpoints); k++ {
+				if l.Endpoints[k].Health == catalog.Degraded {
+					degraded += uint64(l.Endpoints[k].Weight)
+				}
+			}
+			degraded = mulDiv(uint64(l.Weight), degraded, max(1, sumWeights(l.Endpoints)))
+			levels[i].degraded += degraded
+			levels[i].healthy += uint64(l.Weight) - degraded
+			priority.Panic = priority.Panic || panics
+			r.Stale = r.Stale || l.Stale
+			r.Panic = r.Panic || panics
+			r.Degraded = r.Degraded || degraded > 0
+		}
+	}
+	roundToLoads(levels, func(i int, load, degraded uint64) {
+		r.Priorities[i].Load = uint32(load)
+		r.Priorities[i].DegradedLoad = uint32(degraded)
+	})
 }
 
 // collect sets the endpoints of a group, their weights and their counts.
@@ -197,7 +225,7 @@ func (g *group) collect() {
 	for _, e := range g.members {
 		g.share, g.standby = g.share+e.share, g.standby+e.standby
 	}
-	g.Weight, g.Total, g.Healthy, g.Degraded, g.Drilled = 0, 0, 0, 0, 0
+	g.Weight = 0
 	g.Endpoints = make([]Endpoint, len(g.members))
 	for i, e := range g.members {
 		part, whole := e.share, g.share
@@ -209,18 +237,19 @@ func (g *group) collect() {
 			e.Weight = uint32(max(1, mulDiv(math.MaxInt32, part, whole))) // weights are relative; a large scale keeps them precise
 		}
 		g.Endpoints[i] = e.Endpoint
-		if e.Drilled {
-			g.Drilled++
-		}
-		if e.Drilled && g.Serving&ServeUndrilled != 0 { // a drill has removed it: it is listed, but not counted
-			continue
-		}
-		g.Total++
-		switch e.Health {
+	}
+	g.countEndpoints()
+}
+
+func (l *Locality) countEndpoints() {
+	l.Total = len(l.Endpoints)
+	l.Healthy, l.Degraded = 0, 0
+	for i := range l.Endpoints {
+		switch l.Endpoints[i].Health {
 		case catalog.Healthy:
-			g.Healthy++
+			l.Healthy++
 		case catalog.Degraded:
-			g.Degraded++
+			l.Degraded++
 		}
 	}
 }
@@ -248,8 +277,8 @@ func (m *mixer) rank(groups []*group) *plan {
 	return &p
 }
 
-// addPriority appends a priority with the groups of one level, and returns their shares.
-func (m *mixer) addPriority(groups []*group, order *plan) (sum shares) {
+// addPriority appends a priority with the groups of one level.
+func (m *mixer) addPriority(groups []*group, order *plan) {
 	p := Priority{Weighted: order.hasWeights(groups[0].Region)}
 	prorate(Unit, len(groups), func(i int) uint64 { return max(1, groups[i].standby) },
 		func(i int, part uint64) { groups[i].Configured = uint32(max(1, part)) })
@@ -259,22 +288,7 @@ func (m *mixer) addPriority(groups []*group, order *plan) (sum shares) {
 		total += uint64(g.Total - g.uncounted())
 		p.Panic = p.Panic || g.panic
 		p.Localities = append(p.Localities, g.Locality)
-		if g.Weight == 0 {
-			continue
-		}
-		var degraded uint64
-		for _, e := range g.members {
-			if e.Health == catalog.Degraded && !g.panic {
-				degraded += e.share
-			}
-		}
-		degraded = mulDiv(uint64(g.Weight), degraded, g.share)
-		sum.degraded, sum.healthy = sum.degraded+degraded, sum.healthy+uint64(g.Weight)-degraded
-		m.res.Stale = m.res.Stale || g.Stale
-		m.res.Panic = m.res.Panic || g.panic
-		m.res.Degraded = m.res.Degraded || degraded > 0
 	}
 	p.Health = uint32(availability(order.overprovisioning(), healthy, total, 1)) // 1: healthy counts whole endpoints
 	m.res.Priorities = append(m.res.Priorities, p)
-	return sum
 }

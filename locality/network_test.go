@@ -87,8 +87,8 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 	for name, tt := range map[string]struct {
 		in       Input
 		want     []prioritySummary
-		omitted  []exclusion // the exclusions that apply
-		ignored  []exclusion // those that do not, because too few endpoints or regions would remain
+		omitted  []exclusionSummary // the exclusions that apply
+		ignored  []exclusionSummary // those that do not, because too few endpoints or regions would remain
 		explains string
 	}{
 		"the path is up": {
@@ -102,25 +102,25 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 		"the path is down": {
 			in:       both(pathDown),
 			want:     local,
-			omitted:  []exclusion{{At: "eu-central", Cause: NoPath}},
+			omitted:  []exclusionSummary{{At: "eu-central", Cause: NoPath}},
 			explains: "the gateways of network aws cannot reach those of network gcp",
 		},
 		"last resort": {
 			in:       onlyRemote(pathDown),
 			want:     remote,
-			ignored:  []exclusion{{At: "eu-central", Cause: NoPath}},
+			ignored:  []exclusionSummary{{At: "eu-central", Cause: NoPath}},
 			explains: "it is used anyway",
 		},
 		"no gateway": {
 			in:       onlyRemote(noGateway),
 			want:     nil,
-			omitted:  []exclusion{{At: "eu-central", Cause: NoPath}},
+			omitted:  []exclusionSummary{{At: "eu-central", Cause: NoPath}},
 			explains: "network gcp has no gateway with an advertised address",
 		},
 		"no lanes": {
 			in:       onlyRemote(pathUp).with(func(in *Input) { in.Service.Backends[0].Lanes = nil }),
 			want:     nil,
-			omitted:  []exclusion{{At: "eu-central", Cause: NoPath}},
+			omitted:  []exclusionSummary{{At: "eu-central", Cause: NoPath}},
 			explains: "no open lane",
 		},
 		// Lanes lead only to the slots 1 and 2. The first endpoint keeps its lane, and so the region is still used.
@@ -132,56 +132,56 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 		"DNS": {
 			in:       onlyRemote(pathUp).with(directOnly),
 			want:     nil,
-			omitted:  []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			omitted:  []exclusionSummary{{At: "eu-central", Cause: OtherNetwork}},
 			explains: "cannot use a gateway",
 		},
 		"headless": {
 			in:       onlyRemote(pathUp).with(func(in *Input) { in.Service.Headless = true }),
 			want:     nil,
-			omitted:  []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			omitted:  []exclusionSummary{{At: "eu-central", Cause: OtherNetwork}},
 			explains: "clients of a headless service",
 		},
 		"UDP": {
 			in:       onlyRemote(pathUp).with(func(in *Input) { in.Service.Ports[0].Protocol = catalog.UDP }),
 			want:     nil,
-			omitted:  []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			omitted:  []exclusionSummary{{At: "eu-central", Cause: OtherNetwork}},
 			explains: "gateways carry only TCP",
 		},
 		"a pinned name": {
 			in:       onlyRemote(pathUp).from("eu-central").with(func(in *Input) { in.Pin, in.DirectOnly = "eu-central", true }),
 			want:     nil,
-			omitted:  []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			omitted:  []exclusionSummary{{At: "eu-central", Cause: OtherNetwork}},
 			explains: "cannot reach any allowed region",
 		},
 		"a region that the conditions do not know": {
 			in:      both(pathUp).with(func(in *Input) { delete(in.Conditions.Topology.Networks, "eu-central") }).with(directOnly),
 			want:    local,
-			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: OtherNetwork}},
 		},
 		"an evacuation needs a path": {
 			in:      both(pathDown).evacuate("us-west", fromTheStart),
 			want:    local,
-			omitted: []exclusion{{At: "eu-central", Cause: NoPath}},
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: NoPath}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		"a drill needs a tunnel": {
 			in:      both(pathUp).drill("d", "us-west", 100).with(directOnly),
 			want:    local,
-			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: OtherNetwork}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		// This client is in gcp. The replica knows only the paths from aws, so noGateway does not apply to it. The drill moves 100 %
 		// of the traffic out of eu-central.
 		"another network's paths are assumed to work": {
 			in:       both(noGateway).from("eu-central/a").drill("d", "eu-central", 100),
 			want:     local,
-			omitted:  []exclusion{{At: "eu-central", Cause: Drilled}},
+			omitted:  []exclusionSummary{{At: "eu-central", Cause: Drilled}},
 			explains: "in network aws, reached through gateways",
 		},
 		"safety rules count what other clients reach": {
 			in:      threeRegions(pathUp).evacuate("us-west", fromTheStart).with(directOnly),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "eu-central", Cause: OtherNetwork}, {At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: OtherNetwork}, {At: "us-west", Cause: Evacuated}},
 		},
 		"safety rules do not count a region without a path": {
 			in: threeRegions(pathDown).evacuate("us-west", fromTheStart),
@@ -189,8 +189,8 @@ func TestNetworksExcludeWhatAClientCannotReach(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "eu-central", Cause: NoPath}},
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: NoPath}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 	} {
 		res := Resolve(tt.in)

@@ -94,25 +94,3 @@ func (p *plan) anyIncludedZone(ok func(*zonePlan) bool) bool {
 	}
 	return false
 }
-
-// prospect ranks a set of endpoints by how likely it is to answer a request. An exclusion must not lower the prospect of a service.
-type prospect uint8
-
-const (
-	noneServes      prospect = iota
-	onlyFailing              // the endpoints that would serve fail their check
-	someFailing              // some of them do, and the others have no result yet
-	noneKnownToFail          // some are available, or none has a result yet
-)
-
-func (t endpointCounts) prospect() prospect {
-	switch {
-	case t.open() == 0:
-		return noneServes
-	case t.alive() == 0:
-		return onlyFailing
-	case t.available() == 0 && t.open() > t.alive():
-		return someFailing
-	}
-	return noneKnownToFail
-}

@@ -17,29 +17,25 @@ type plan struct {
 	policyName string
 	regions    []region
 	zones      []zonePlan
-	omitted    []Omission            // the exclusions that were applied
-	ignored    []Omission            // the exclusions that were not, for example because no endpoint would be left
-	drill      *catalog.DrillInForce // the drill that applies to the service, or nil
-	lossPanics bool                  // see [Drill.LossPanics]
+	omitted    []Omission    // the exclusions that were applied
+	ignored    []Omission    // the exclusions that were not, for example because no endpoint would be left
+	partial    []Omission    // the exclusions that are not ignored, and move only a part of the traffic
+	drill      *Drill        // the drill that applies to the service, or nil
+	drilled    catalog.Scope // the scope of the only drill that can apply
+	setOptions
 	// distances are the round-trip times that rank the regions, and measuredIn is the region that measured them.
 	distances  map[string]time.Duration
 	measuredIn string
 	// preferred is the client's cluster if it ranks before the other clusters of its region.
 	preferred string
-	// rampSuffix is appended to a zone to find its ramp factor; see [rampSuffix].
-	rampSuffix string
-	// failing are the localities that a breaker excludes.
-	failing []catalog.Locality
-	view    networkView
+	view      networkView
 	// laneless are the endpoints in other networks that are left out because no lane (gateway port) leads to them.
 	laneless []lanelessEndpoint
 	// flat is the same plan without network boundaries. It is set if there are safety rules and the client cannot use the
 	// service's other networks; see [plan.brokenRule].
 	flat *plan
-	// demandPart selects the demand that falls on these endpoints.
-	demandPart demandPart
-	// evacuatedClusters are those whose endpoints no longer count in their zones.
-	evacuatedClusters []string
+	// removedClusters are the scopes of the excluded clusters, whose endpoints no longer count in their zones.
+	removedClusters []catalog.Scope
 	// ignoredBefore is set if this plan resolves only a part of the traffic. It has the exclusions that were ignored for the whole.
 	ignoredBefore []Omission
 	// reachesAvailable is true if an available endpoint is left before anything is excluded on purpose.
@@ -50,24 +46,25 @@ type plan struct {
 	excludesOnPurpose bool
 	// panicVaries is true if panicBefore may be different for another client.
 	panicVaries bool
-	// These are those of [setOptions].
-	checksWork, usesDraining, trustsDoubted, usesUnreached bool
 	// serving is the result of [plan.servingRegions], or nil.
 	serving []string
-	// ignoresDetours is true for a plan whose result outlasts a detour.
-	ignoresDetours bool
 	// hasLastResort is true if any zone is one.
 	hasLastResort bool
 }
 
-// setOptions adapt the resolution of a set of endpoints to its role in a split.
+// setOptions adapt the resolution of a set of endpoints to its role in a split, or to its purpose.
 type setOptions struct {
+	// rampSuffix is appended to a zone to find its ramp factor; see [rampSuffix].
 	rampSuffix string
 	// outer is set for a backend of a cluster's split. It is the resolution that gave the cluster
 	// its share, and has already evaluated the safety rules and the drill.
 	outer *Resolution
-	// whole is set for a part of a partial evacuation. It is the resolution that has evaluated the safety rules.
-	whole *Resolution
+	// whole and minShare are set for a band of the traffic; see [resolveSet]. whole is the resolution that has evaluated the safety
+	// rules. An exclusion applies to the band only if it has at least minShare.
+	whole    *Resolution
+	minShare uint32
+	// ignoresDetours and ignoresDrills are for a plan whose result outlasts those.
+	ignoresDetours, ignoresDrills bool
 	// noPanic turns panic mode off.
 	noPanic bool
 	// checksWork is true if the other versions of the service show that its health checks can be believed.
@@ -78,39 +75,21 @@ type setOptions struct {
 	trustsDoubted, usesUnreached bool
 	// mayUseLastKnown permits [plan.lastKnown].
 	mayUseLastKnown bool
-	demandPart      demandPart
-	// failing is set by [resolveUnderBreakers].
-	failing []catalog.Locality
-}
-
-// ignored returns the exclusions that the outer and the whole resolution have ignored.
-func (o setOptions) ignored() (ignored []Omission) {
-	for _, earlier := range []*Resolution{o.outer, o.whole} {
-		if earlier != nil {
-			ignored = append(ignored, earlier.Ignored...)
-		}
-	}
-	return ignored
+	// demandPart selects the demand that falls on these endpoints.
+	demandPart demandPart
 }
 
 func (p *plan) apply(o setOptions) {
-	p.rampSuffix, p.failing = o.rampSuffix, o.failing
-	p.demandPart = o.demandPart
-	p.checksWork, p.usesDraining = o.checksWork, o.usesDraining
-	p.trustsDoubted, p.usesUnreached = o.trustsDoubted, o.usesUnreached
+	p.setOptions = o
 	if o.noPanic {
 		p.policy.PanicThresholdPercent = new(uint32(0))
 	}
-	if o.outer == nil && o.whole == nil {
-		return
-	}
-	// This plan resolves only a part of the traffic. o.outer or o.whole has checked the safety rules for all of it, so skip them here, and
-	// ignore the exclusions that it ignored. o.outer has also applied the capacity, which must not apply twice.
-	p.policy.Safety = nil
-	p.demandPart.none = p.demandPart.none || o.outer != nil
-	p.ignoredBefore = o.ignored()
-	if p.drill != nil && slices.ContainsFunc(p.ignoredBefore, drillOmission(p.drill, "").sameExclusion) {
-		p.drill = nil
+	// A plan for a part of the traffic follows the resolution that has checked the safety rules for all of it.
+	for _, earlier := range []*Resolution{o.outer, o.whole} {
+		if earlier != nil {
+			p.policy.Safety = nil
+			p.ignoredBefore = append(p.ignoredBefore, earlier.Ignored...)
+		}
 	}
 }
 
@@ -146,16 +125,13 @@ type ranking struct {
 // zonePlan is the working state of one zone of a region that has endpoints of the service.
 type zonePlan struct {
 	catalog.Locality
-	region         int            // index into plan.regions
-	level          int            // index into the priorities, below 0 if left out
-	endpointCounts                // the endpoints that have not been removed
-	drilled        endpointCounts // the endpoints in the drill's scope
-	removedByDrill uint64         // the number of endpoints that the drill has removed from endpointCounts
-	factor         uint64         // the ramp factor, in parts per million
-	weight         uint64         // the weight among the zones of the region
-	configured     uint64         // the configured share of the level, in parts per million
+	region         int    // index into plan.regions
+	level          int    // index into the priorities, below 0 if left out
+	endpointCounts        // the endpoints that have not been removed
+	factor         uint64 // the ramp factor, in parts per million
+	weight         uint64 // the weight among the zones of the region
+	configured     uint64 // the configured share of the level, in parts per million
 	share          shares
-	keptInDrill    shares // the part of share that is left to the drilled endpoints
 	panic          bool
 	stale          bool
 	ownCluster     bool // the zone holds the endpoints of the preferred cluster
@@ -222,7 +198,6 @@ func newPlan(in Input) plan {
 	if p.in.Conditions.Topology != nil {
 		p.view = newNetworkView(&p.in, p.client.Region)
 	}
-	p.drill = applicableDrill(p.in.Conditions.Drills, p.in.Service.Name)
 	if in.Cluster != "" && PrefersLocalCluster(p.in.Service) && !p.hasWeights(p.client.Region) {
 		p.preferred = in.Cluster
 	}
@@ -287,9 +262,6 @@ func (p *plan) gather() {
 				current = p.zoneIndex(regionIndex, ep.Zone, ownCluster)
 			}
 			p.zones[current].count(state, weightOf(ep))
-			if p.drill != nil && p.drill.Scope.Contains(b.Region, b.Set.Cluster, ep.Zone) {
-				p.zones[current].drilled.count(state, weightOf(ep))
-			}
 			p.zones[current].stale = p.zones[current].stale || b.Stale || p.regions[regionIndex].stale
 		}
 	}
@@ -379,14 +351,6 @@ func (t *endpointCounts) add(o endpointCounts) {
 	t.weightOpen += o.weightOpen
 	t.weightHealthy += o.weightHealthy
 	t.weightDegraded += o.weightDegraded
-}
-
-// minus subtracts o, which must count a subset of the same endpoints.
-func (t endpointCounts) minus(o endpointCounts) endpointCounts {
-	return endpointCounts{
-		t.total - o.total, t.healthy - o.healthy, t.degraded - o.degraded, t.dead - o.dead, t.closed - o.closed, t.uncounted - o.uncounted,
-		t.weightCounted - o.weightCounted, t.weightOpen - o.weightOpen, t.weightHealthy - o.weightHealthy, t.weightDegraded - o.weightDegraded,
-	}
 }
 
 // counted is the number of endpoints with which the available ones are compared.

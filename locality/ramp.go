@@ -64,16 +64,11 @@ func (c *rampState) next(now time.Time, duration time.Duration) time.Time {
 // ramp, and an aborted drill returns all traffic at once. The result depends only on in.Service,
 // in.Conditions and in.DirectOnly.
 func Availability(in Input) map[catalog.Locality]uint32 {
-	withoutPartialEvacuations := withEvacuationsFrom(in.Service, Unit)
-	in = Input{Service: withoutPartialEvacuations, Conditions: in.Conditions, DirectOnly: in.DirectOnly}
-	p := newPlan(in)
+	p := newPlan(Input{Service: in.Service, Conditions: in.Conditions, DirectOnly: in.DirectOnly})
 	defer p.release(p.borrow()) // uses pooled memory
-	p.drill = nil
-	p.ignoresDetours = true
-	p.trustsDoubted = true
-	p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
-	p.gather()                                         // counts the endpoints of each zone
-	p.choose()                                         // applies the exclusions
+	p.apply(setOptions{minShare: Unit, ignoresDrills: true, ignoresDetours: true, trustsDoubted: true})
+	p.gather()
+	p.choose()
 	out := make(map[catalog.Locality]uint32, len(p.zones))
 	for i := range p.zones {
 		zone := &p.zones[i]
@@ -96,12 +91,15 @@ func rampSuffix(parent catalog.ServiceName, version traffic.Target) string {
 	return "@" + version.Service.String() + "@" + version.Cluster
 }
 
-// RampOf returns the duration of a ramp under a policy.
+// RampOf returns the duration of a ramp under a policy. By default a fixed order has none, because two regions would be active during it.
 func RampOf(p catalog.Policy) time.Duration {
-	if p.Ramp == nil {
-		return DefaultRamp
+	switch {
+	case p.Ramp != nil:
+		return min(max(time.Duration(*p.Ramp), 0), MaxRamp)
+	case p.HasFixedOrder():
+		return 0
 	}
-	return min(max(time.Duration(*p.Ramp), 0), MaxRamp)
+	return DefaultRamp
 }
 
 // MaxRamp is the longest ramp that a policy can ask for.

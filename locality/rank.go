@@ -124,17 +124,9 @@ func (p *plan) groupLevel(r *region, better []*region) (level int, ok bool) {
 	return 0, false
 }
 
-// regionOrder returns the policy's order for the client.
-func (p *plan) regionOrder() []string {
-	if order, ok := p.policy.RegionOrderFrom[p.client.Region]; ok {
-		return order
-	}
-	return p.policy.RegionOrder
-}
-
 func (p *plan) setRankReason(r *region) {
 	rtt, measured := p.distances[r.name]
-	r.position = slices.Index(p.regionOrder(), r.name)
+	r.position = slices.Index(p.policy.OrderFrom(p.client.Region), r.name)
 	r.fixed = p.policy.HasFixedOrder() && r.position >= 0
 	switch {
 	case r.name == p.client.Region:

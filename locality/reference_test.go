@@ -167,25 +167,25 @@ func refReachable(in Input, policy *catalog.Policy, zones []*refZone) []*refZone
 }
 
 func refExcludeOnPurpose(in Input, policy *catalog.Policy, zones []*refZone) (_ []*refZone, unsafe []string) {
-	order := slices.SortedFunc(maps.Values(in.Conditions.Evacuations), func(a, b catalog.Evacuation) int {
+	order := slices.SortedFunc(slices.Values(in.Service.Evacuations), func(a, b *catalog.ActiveEvacuation) int {
 		if d := a.Started.Compare(b.Started); d != 0 {
 			return d
 		}
-		return strings.Compare(a.Region, b.Region)
+		return strings.Compare(a.Scope.Region, b.Scope.Region)
 	})
 	for _, e := range order {
-		rest, enough := without(zones, func(p *refZone) bool { return p.at.Region == e.Region })
+		rest, enough := without(zones, func(p *refZone) bool { return p.at.Region == e.Scope.Region })
 		if len(rest) == len(zones) { // an evacuation that removes nothing breaks no rule
 			continue
 		}
 		safe := refSafe(in, *policy, rest)
 		if flat, ok := refFlat(in); ok {
-			safe = !slices.Contains(flat.unsafeEvacuations, e.Region)
+			safe = !slices.Contains(flat.unsafeEvacuations, e.Scope.Region)
 		}
 		if enough && (e.Forced || safe) {
 			zones = rest
 		} else if enough {
-			unsafe = append(unsafe, e.Region)
+			unsafe = append(unsafe, e.Scope.Region)
 		}
 	}
 	if rest, enough := without(zones, weighsZero(*policy)); enough {

@@ -15,59 +15,53 @@ func Resolve(in Input) Resolution {
 	return resolveSet(in, setOptions{mayUseLastKnown: true})
 }
 
-// resolveOnce resolves the endpoints in in.Service.Backends. It applies no split, and only the breakers that the options list.
+// resolveOnce resolves the endpoints in in.Service.Backends. It applies no split, and treats every exclusion as complete.
 func resolveOnce(in Input, options setOptions) Resolution {
 	p := newPlan(in)
 	defer p.release(p.borrow()) // reuses scratch memory
-	p.apply(options)
-	p.gather() // counts the endpoints of each region and zone
-	p.choose() // excludes those that must not serve, and finds the drill that applies
-	if p.needsDoubted() {
-		options.trustsDoubted = true
-		return resolveOnce(in, options)
-	}
-	if lastKnown, differs := p.lastKnown(options); differs {
-		options.mayUseLastKnown = false
-		in.Service = lastKnown
-		return resolveOnce(in, options)
-	}
-	if p.needsDraining() {
-		options.usesDraining = true
-		return resolveOnce(in, options)
-	}
-	if p.needsUnreached() {
-		options.usesUnreached = true
-		return resolveOnce(in, options)
-	}
+	p.settle(options)
 	threshold := p.settlePanic()
-	var afterDrill *plan // for a partial drill, the plan without its scope; the shares of both plans are blended
-	switch {
-	case p.drill == nil:
-	case p.drill.Share >= Unit:
-		p.removeDrilledScope()
-	default:
-		afterDrill = p.withoutDrilledScope()
-	}
 	levels := p.levels(p.rank())
 	setLevelLoads(levels, p.overprovisioning(), threshold)
 	p.load(levels)
-	if afterDrill != nil {
-		p.blend(afterDrill, levels, threshold)
-	}
 	res := Resolution{
-		Service: p.in.Service.Name, Client: p.client, Policy: p.policyName, Drill: p.appliedDrill(),
-		Omitted: p.omitted, Ignored: p.ignored, in: p.in, laneless: p.laneless, trustsDoubted: p.trustsDoubted,
+		Service: p.in.Service.Name, Client: p.client, Policy: p.policyName, Drill: p.drill,
+		Omitted: p.omitted, Ignored: p.ignored, in: p.in, partial: p.partial, laneless: p.laneless, trustsDoubted: p.trustsDoubted,
 	}
 	p.describeLevels(&res, levels)
 	p.fill(&res)
 	return res
 }
 
+// settle counts the endpoints of a new plan, and applies the exclusions. If that leaves too little, it starts again and expects less of
+// the endpoints.
+func (p *plan) settle(options setOptions) {
+	p.apply(options)
+	p.gather()
+	p.choose()
+	in := p.in
+	switch lastKnown, differs := p.lastKnown(); {
+	case p.needsDoubted():
+		options.trustsDoubted = true
+	case differs:
+		options.mayUseLastKnown = false
+		in.Service = lastKnown
+	case p.needsDraining():
+		options.usesDraining = true
+	case p.needsUnreached():
+		options.usesUnreached = true
+	default:
+		return
+	}
+	*p = newPlan(in)
+	p.settle(options)
+}
+
 // lastKnown returns the service with the health that its clusters last reported, if this replica's own probes have left it no available
 // endpoint. "I cannot reach it" must not bring back an endpoint that is known to be dead, or empty an answer. A version of a split gives
 // its share to the others instead.
-func (p *plan) lastKnown(options setOptions) (_ *catalog.Service, differs bool) {
-	if p.reachesAvailable || !options.mayUseLastKnown {
+func (p *plan) lastKnown() (_ *catalog.Service, differs bool) {
+	if p.reachesAvailable || !p.mayUseLastKnown {
 		return nil, false
 	}
 	backends := slices.Clone(p.in.Service.Backends)
@@ -193,7 +187,7 @@ func (p *plan) fill(res *Resolution) {
 	total := 0
 	for i := range zones {
 		zones[i].first, zones[i].next = total, total
-		total += int(zones[i].total + zones[i].removedByDrill)
+		total += int(zones[i].total)
 	}
 	endpoints := make([]Endpoint, total)
 	localities := make([]Locality, len(zones))
@@ -218,7 +212,7 @@ func (p *plan) describe(to *Locality, zone *zonePlan) {
 	r := &p.regions[zone.region]
 	*to = Locality{
 		Locality: zone.Locality, OwnCluster: zone.ownCluster, Why: r.why, RTT: r.rtt,
-		Configured: uint32(zone.configured), Weight: uint32(zone.share.sum()), Drilled: int(zone.drilled.total),
+		Configured: uint32(zone.configured), Weight: uint32(zone.share.sum()),
 		Total: int(zone.total), Healthy: int(zone.healthy), Degraded: int(zone.degraded),
 		Admitted: uint32(zone.factor), Stale: zone.stale,
 	}
@@ -234,9 +228,6 @@ func (p *plan) describe(to *Locality, zone *zonePlan) {
 	if zone.share.degraded > 0 {
 		to.Serving |= ServeDegraded
 	}
-	if zone.removedByDrill > 0 {
-		to.Serving |= ServeUndrilled
-	}
 }
 
 // assignEndpoints writes each endpoint into the range of endpoints that fill has reserved for its zone. It skips excluded
@@ -244,7 +235,7 @@ func (p *plan) describe(to *Locality, zone *zonePlan) {
 func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoints []Endpoint) {
 	for i := range p.in.Service.Backends {
 		backend := &p.in.Service.Backends[i]
-		if backend.Set == nil || p.isEvacuated(backend) {
+		if backend.Set == nil {
 			continue
 		}
 		regionStart := 0
@@ -261,7 +252,7 @@ func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoint
 		}
 		for j := range backend.Set.Endpoints {
 			ep := &backend.Set.Endpoints[j]
-			if needsLanes && !p.hasLane(backend, ep) {
+			if needsLanes && !p.hasLane(backend, ep) || len(p.removedClusters) > 0 && isInAny(p.removedClusters, backend, ep.Zone) {
 				continue
 			}
 			if current < 0 || zones[current].Zone != ep.Zone || zones[current].Region != backend.Region {
@@ -270,9 +261,8 @@ func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoint
 				}
 			}
 			state := p.stateOf(backend, j)
-			drilled := p.drill != nil && p.drill.Scope.Contains(backend.Region, backend.Set.Cluster, ep.Zone)
 			to := &endpoints[zones[current].next]
-			*to = Endpoint{Endpoint: ep, Cluster: backend.Set.Cluster, Health: state.health, Uncounted: state.uncounted, Drilled: drilled}
+			*to = Endpoint{Endpoint: ep, Cluster: backend.Set.Cluster, Health: state.health, Uncounted: state.uncounted}
 			if port.Number != 0 {
 				to.Port = ep.PortNumber(port)
 			}
@@ -280,7 +270,7 @@ func (p *plan) assignEndpoints(zones []zonePlan, localities []Locality, endpoint
 				to.makeRemote(path, port.Number)
 			}
 			if !state.closed {
-				to.Weight = zones[current].endpointWeight(ep, state.health, localities[current].Serving, drilled)
+				to.Weight = zones[current].endpointWeight(ep, state.health, localities[current].Serving)
 			}
 			zones[current].next++
 		}
@@ -297,44 +287,17 @@ func findZone(zones []zonePlan, first int, region, zone string, ownCluster bool)
 	return -1
 }
 
-// endpointWeight returns the configured weight of an endpoint that serves, else 0. Where endpoints of several kinds share a locality
-// (healthy and degraded, drilled and not), the weights are scaled so that each kind gets its share of the traffic.
-func (zone *zonePlan) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s Serving, drilled bool) uint32 {
+// endpointWeight returns the configured weight of an endpoint that serves, else 0. Where healthy and degraded endpoints share a
+// locality, the weights are scaled so that each kind gets its share of the traffic.
+func (zone *zonePlan) endpointWeight(ep *catalog.Endpoint, h catalog.Health, s Serving) uint32 {
 	const scale = 1 << 10 // Unit * scale fits 32 bits
-	drillSplitsZone := 0 < zone.drilled.total && zone.drilled.total < zone.total
-	partlyDrilled := drillSplitsZone && zone.removedByDrill == 0 && zone.share.sum() > 0 // the drilled endpoints still serve
-	mixedHealth := s&ServeHealthy != 0 && s&ServeDegraded != 0
 	switch {
-	case !s.includes(h) || drilled && zone.removedByDrill > 0:
+	case !s.includes(h):
 		return 0
-	case !mixedHealth && !partlyDrilled:
+	case s != ServeHealthy|ServeDegraded:
 		return uint32(weightOf(ep))
-	}
-	kindShare, kindWeight := zone.share.of(h, s), zone.endpointCounts.weightOf(h, s)
-	if partlyDrilled { // the drilled endpoints divide the share that the drill leaves them, and the others divide the rest
-		kindShare, kindWeight = zone.keptInDrill.of(h, s), zone.drilled.weightOf(h, s)
-		if !drilled {
-			kindShare, kindWeight = zone.share.of(h, s)-kindShare, zone.endpointCounts.weightOf(h, s)-kindWeight
-		}
-	}
-	return uint32(max(1, mulDiv(weightOf(ep), kindShare*scale, kindWeight)))
-}
-
-// of returns the share that the endpoints with health h divide among them.
-func (s shares) of(h catalog.Health, serving Serving) uint64 {
-	if h == catalog.Degraded && serving&ServeAll == 0 {
-		return s.degraded
-	}
-	return s.healthy
-}
-
-// weightOf returns the total weight of the endpoints that divide the result of [shares.of].
-func (t *endpointCounts) weightOf(h catalog.Health, serving Serving) uint64 {
-	switch {
-	case serving&ServeAll != 0:
-		return t.weightOpen
 	case h == catalog.Degraded:
-		return t.weightDegraded
+		return uint32(max(1, mulDiv(weightOf(ep), zone.share.degraded*scale, zone.weightDegraded)))
 	}
-	return t.weightHealthy
+	return uint32(max(1, mulDiv(weightOf(ep), zone.share.healthy*scale, zone.weightHealthy)))
 }

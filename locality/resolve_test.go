@@ -331,7 +331,7 @@ func TestResolveExclusions(t *testing.T) {
 		name             string
 		in               Input
 		want             []prioritySummary
-		omitted, ignored []exclusion
+		omitted, ignored []exclusionSummary
 	}{
 		{
 			name: "an evacuated region",
@@ -340,7 +340,7 @@ func TestResolveExclusions(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Evacuated}},
 		},
 		{
 			name: "the client's own region when evacuated",
@@ -349,21 +349,21 @@ func TestResolveExclusions(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name:    "if all regions are evacuated, the latest evacuation is ignored",
 			in:      threeRegions().evacuate("us-west", 2).evacuate("eu-central", 1).evacuate("asia-east", 3),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Evacuated}},
-			ignored: []exclusion{{At: "asia-east", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Evacuated}, {At: "us-west", Cause: Evacuated}},
+			ignored: []exclusionSummary{{At: "asia-east", Cause: Evacuated}},
 		},
 		{
 			name:    "simultaneous evacuations apply in order of name",
 			in:      euAndUS("h", "h").evacuate("us-west", 0).evacuate("eu-central", 0),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Evacuated}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name: "an evacuation of the last healthy endpoints is ignored",
@@ -372,20 +372,20 @@ func TestResolveExclusions(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "eu-central/a", Percent: 0}}},
 			},
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			// Unknown endpoints are usable but not healthy, so they serve in panic mode.
 			name:    "an evacuation may leave only endpoints of unknown health",
 			in:      euAndUS("??", "hh").evacuate("us-west", fromTheStart),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name:    "an evacuation applies if all endpoints are unhealthy",
 			in:      euAndUS("uu", "uu").evacuate("us-west", fromTheStart),
 			want:    []prioritySummary{{Load: 100, Panic: true, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			// Out means that neither its replicas nor its endpoints answer.
@@ -395,20 +395,20 @@ func TestResolveExclusions(t *testing.T) {
 				{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}},
 				{Load: 0, Localities: []localityShare{{At: "asia-east/a", Percent: 0}}},
 			},
-			omitted: []exclusion{{At: "eu-central", Cause: RegionOut}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: RegionOut}},
 		},
 		{
 			name:    "the only region is kept although it is out",
 			in:      world("eu-central/a hh").reach("eu-central", catalog.Out),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}}},
-			ignored: []exclusion{{At: "eu-central", Cause: RegionOut}},
+			ignored: []exclusionSummary{{At: "eu-central", Cause: RegionOut}},
 		},
 		{
 			name:    "an evacuation is ignored if the only other region is out",
 			in:      euAndUS("h", "h").reach("eu-central", catalog.Out).evacuate("us-west", fromTheStart),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "eu-central", Cause: RegionOut}},
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: RegionOut}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			// Its replicas cannot confirm its data, so the answer is stale.
@@ -426,7 +426,7 @@ func TestResolveExclusions(t *testing.T) {
 			name:    "everything else while we are isolated",
 			in:      isolated(threeRegions()),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "asia-east", Cause: WeIsolated}, {At: "eu-central", Cause: WeIsolated}},
+			omitted: []exclusionSummary{{At: "asia-east", Cause: WeIsolated}, {At: "eu-central", Cause: WeIsolated}},
 		},
 		{
 			name: "an isolated region without usable endpoints keeps the others",
@@ -435,45 +435,45 @@ func TestResolveExclusions(t *testing.T) {
 				{Load: 0, Localities: []localityShare{{At: "us-west/a", Percent: 0}}},
 				{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100, Stale: true}}},
 			},
-			ignored: []exclusion{{At: "eu-central", Cause: WeIsolated}},
+			ignored: []exclusionSummary{{At: "eu-central", Cause: WeIsolated}},
 		},
 		{
 			name:    "an isolated region ignores its own evacuation",
 			in:      isolated(euAndUS("hh", "hh").evacuate("us-west", fromTheStart)),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "us-west/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "eu-central", Cause: WeIsolated}},
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: WeIsolated}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name:    "regions that failoverRegions do not list",
 			in:      threeRegions().policy(only("eu-central")),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
+			omitted: []exclusionSummary{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
 		},
 		{
 			name:    "failoverRegions applies even if no endpoint is left",
 			in:      world("us-west/a h").policy(only("eu-central")),
 			want:    nil,
-			omitted: []exclusion{{At: "us-west", Cause: NotAllowed}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: NotAllowed}},
 		},
 		{
 			name:    "an evacuation of the only allowed region is ignored",
 			in:      threeRegions().policy(only("eu-central")).evacuate("eu-central", fromTheStart),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "eu-central/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
-			ignored: []exclusion{{At: "eu-central", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "asia-east", Cause: NotAllowed}, {At: "us-west", Cause: NotAllowed}},
+			ignored: []exclusionSummary{{At: "eu-central", Cause: Evacuated}},
 		},
 		{
 			name:    "regions other than the pinned one",
 			in:      pinned(threeRegions(), "asia-east"),
 			want:    []prioritySummary{{Load: 100, Localities: []localityShare{{At: "asia-east/a", Percent: 100}}}},
-			omitted: []exclusion{{At: "eu-central", Cause: NotPinned}, {At: "us-west", Cause: NotPinned}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: NotPinned}, {At: "us-west", Cause: NotPinned}},
 		},
 		{
 			name: "a pinned region without the service",
 			in:   pinned(threeRegions(), "af-south"),
 			want: nil,
-			omitted: []exclusion{
+			omitted: []exclusionSummary{
 				{At: "asia-east", Cause: NotPinned},
 				{At: "eu-central", Cause: NotPinned},
 				{At: "us-west", Cause: NotPinned},
@@ -577,7 +577,7 @@ func TestHealthyAndDegradedEndpointsShareALocalityByTheirLoads(t *testing.T) {
 		}
 	}
 	if got := healthy / (healthy + degraded); math.Abs(got-0.35) > 0.001 || l.Serving != ServeHealthy|ServeDegraded {
-		t.Errorf("the healthy one gets %.3f, want 0.35; serving %s", got, l.Serving)
+		t.Errorf("the healthy one gets %.3f, want 0.35; serving %v", got, l.Serving)
 	}
 }
 

@@ -1,6 +1,7 @@
 package locality
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -31,7 +32,7 @@ func (s Standing) Breaks(rule catalog.Safety) string {
 	return ""
 }
 
-// Judgement is the state of one service under all evacuations and drills. A drill is assumed to remove its whole scope.
+// Judgement is the state of one service under all its exclusions. Each is assumed to remove its whole scope.
 type Judgement struct {
 	Standing
 	// Policy is the name of the policy in effect, or "". Rule holds its safety rules.
@@ -126,39 +127,18 @@ func forVersion(name string) string {
 
 // sameExclusion reports whether two omissions are of the same locality for the same cause.
 func (o Omission) sameExclusion(other Omission) bool {
-	return o.Locality == other.Locality && o.Cause == other.Cause && o.Drill == other.Drill && o.Evacuation == other.Evacuation
+	return o.scope() == other.scope() && o.Cause == other.Cause && o.Drill == other.Drill && o.Evacuation == other.Evacuation
 }
 
 // evaluateSafety evaluates the safety rules for the endpoints in in.Service.Backends.
 func evaluateSafety(in Input) Judgement {
-	choose := func(options setOptions) plan {
-		p := newPlan(in)
-		p.apply(options)
-		p.ignoresDetours = true
-		p.failing = failingAt(breakersOf(in), Unit, false) // as for a client that sends no load reports
-		p.gather()                                         // counts the endpoints of each zone
-		p.choose()                                         // applies the exclusions
-		return p
-	}
-	p := choose(setOptions{})
-	if p.needsDoubted() {
-		p = choose(setOptions{trustsDoubted: true})
-	}
-	if p.needsDraining() {
-		p = choose(setOptions{trustsDoubted: p.trustsDoubted, usesDraining: true})
-	}
-	if p.needsUnreached() {
-		p = choose(setOptions{trustsDoubted: p.trustsDoubted, usesDraining: p.usesDraining, usesUnreached: true})
-	}
-	j := Judgement{Policy: p.policyName, Drill: p.appliedDrill(), Ignored: p.ignored}
+	p := newPlan(in)
+	p.settle(setOptions{ignoresDetours: true})
+	j := Judgement{Policy: p.policyName, Drill: p.drill, Ignored: p.ignored}
 	if p.policy.Safety != nil {
 		j.Rule = *p.policy.Safety
 	}
-	allNetworks := &p
-	if p.flat != nil { // the client cannot use other networks, but the rules count them
-		allNetworks = p.flat
-	}
-	j.Standing = allNetworks.countServing(allNetworks.undrilled)
+	j.Standing = cmp.Or(p.flat, &p).countServing() // the rules also count the networks that the client cannot use
 	j.Broken = j.Breaks(j.Rule)
 	return j
 }
@@ -182,16 +162,16 @@ func (o Omission) Reason() string {
 }
 
 // countServing counts the remaining regions and endpoints that can serve. Zones with weight 0 are left out if the weights apply.
-func (p *plan) countServing(remains func(*zonePlan) endpointCounts) Standing {
-	zeroWeightsApply := len(p.policy.Weights) > 0 && p.canApplyZeroWeights(remains)
+func (p *plan) countServing(without ...catalog.Scope) Standing {
+	zeroWeightsApply := len(p.policy.Weights) > 0 && p.canApplyZeroWeights(without...)
 	var s Standing
 	for i := range p.regions {
 		s.Total += int(p.regions[i].total - p.regions[i].uncounted)
 		before := s.Serving
 		for j := range p.zones {
 			zone := &p.zones[j]
-			if zone.region == i && p.isIncluded(zone) && !(zeroWeightsApply && zone.weight == 0) {
-				s.Serving += int(remains(zone).available())
+			if zone.region == i && !(zeroWeightsApply && zone.weight == 0) {
+				s.Serving += int(p.remaining(zone, without...).available())
 			}
 		}
 		if s.Serving > before {
@@ -201,25 +181,21 @@ func (p *plan) countServing(remains func(*zonePlan) endpointCounts) Standing {
 	return s
 }
 
-// brokenRule returns the safety rule that an exclusion would break, as an [Omission.Rule], or "". remains counts the endpoints
-// of a zone that the exclusion would leave.
+// brokenRule returns the safety rule that an exclusion would break, as an [Omission.Rule], or "".
 //
-// Regions start evacuations independently, so two that are each safe may together drain a service. Every replica therefore
-// checks each exclusion against what the earlier ones have left, in the same order, and ignores the same ones.
-//
-// The result must not depend on the kind of client either. A client that cannot use gateways sees fewer regions, and would
+// The result must not depend on the kind of client. A client that cannot use gateways sees fewer regions, and would
 // ignore an evacuation that other clients follow. Its plan copies the decision from p.flat, which counts all networks.
-func (p *plan) brokenRule(exclusion Omission, remains func(*zonePlan) endpointCounts) string {
+func (p *plan) brokenRule(o Omission) string {
 	if p.policy.Safety == nil {
 		return ""
 	}
 	if p.flat != nil {
-		if i := slices.IndexFunc(p.flat.ignored, exclusion.sameExclusion); i >= 0 {
+		if i := slices.IndexFunc(p.flat.ignored, o.sameExclusion); i >= 0 {
 			return p.flat.ignored[i].Rule
 		}
 		return ""
 	}
-	if rule := p.countServing(remains).Breaks(*p.policy.Safety); rule != "" {
+	if rule := p.countServing(o.scope()).Breaks(*p.policy.Safety); rule != "" {
 		return "would leave " + rule
 	}
 	return ""

@@ -12,7 +12,7 @@ import (
 type safetyCase struct {
 	name             string
 	in               Input
-	omitted, ignored []exclusion
+	omitted, ignored []exclusionSummary
 	broken           string
 }
 
@@ -27,11 +27,7 @@ func safetyCases() []safetyCase {
 		return world("eu-central/a "+eu, "us-west/a "+us).policy(p)
 	}
 	forcedEvacuation := func(in Input, region string) Input {
-		in.evacuate(region, 0)
-		e := in.Conditions.Evacuations[region]
-		e.Forced = true
-		in.Conditions.Evacuations[region] = e
-		return in
+		return in.evacuate(region, 0, func(e *catalog.ActiveEvacuation) { e.Forced = true })
 	}
 	weighted := rule(2, 0)
 	weighted.Weights = weights("us-west", 1, "eu-central", 1, "asia-east", 0)
@@ -39,75 +35,75 @@ func safetyCases() []safetyCase {
 		{
 			name:    "a drill that leaves enough applies",
 			in:      threeRegions(rule(2, 50)).drill("d", "us-west", 100),
-			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name:    "a drill that leaves too few regions is ignored",
 			in:      threeRegions(rule(3, 0)).drill("d", "us-west", 100),
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 2 regions serving, the policy asks for 3"}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would leave 2 regions serving, the policy asks for 3"}},
 		},
 		{
 			name:    "a drill that leaves too few endpoints is ignored",
 			in:      threeRegions(rule(0, 51)).drill("d", "us-west", 100),
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 4 of 8 endpoints serving, the policy asks for 51 %"}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would leave 4 of 8 endpoints serving, the policy asks for 51 %"}},
 		},
 		{
 			name:    "a partial drill is checked as if it were complete",
 			in:      threeRegions(rule(0, 51)).drill("d", "us-west", 5),
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 4 of 8 endpoints serving, the policy asks for 51 %"}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would leave 4 of 8 endpoints serving, the policy asks for 51 %"}},
 		},
 		{
 			name:    "a zone is not a region",
 			in:      world("eu-central/a hh", "us-west/a h /b h").policy(rule(2, 75)).drill("d", "us-west/a", 100),
-			omitted: []exclusion{{At: "us-west/a", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west/a", Cause: Drilled}},
 		},
 		{
 			name:    "an evacuation that leaves too few regions is ignored",
 			in:      two("h", "h", rule(2, 0)).evacuate("us-west", fromTheStart),
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
 			name:    "a forced evacuation applies",
 			in:      forcedEvacuation(two("h", "h", rule(2, 0)), "us-west"),
-			omitted: []exclusion{{At: "us-west", Cause: Evacuated}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 			broken:  "1 region serving, the policy asks for 2",
 		},
 		{
 			name:    "a forced drill applies",
 			in:      threeRegions(rule(3, 0)).drill("d", "us-west", 100, forced),
-			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 			broken:  "2 regions serving, the policy asks for 3",
 		},
 		{
 			name:    "a forced evacuation of the last healthy endpoint is ignored",
 			in:      forcedEvacuation(two("u", "h", rule(1, 0)), "us-west"),
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated}},
 		},
 		{
 			name:    "evacuations come before the drill",
 			in:      threeRegions(rule(2, 0)).evacuate("eu-central", fromTheStart).drill("d", "us-west", 100),
-			omitted: []exclusion{{At: "eu-central", Cause: Evacuated}},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: Evacuated}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
 			name:    "a region with only unhealthy endpoints does not count",
 			in:      two("uu", "hh", rule(1, 0)).drill("d", "us-west", 100),
-			ignored: []exclusion{{At: "us-west", Cause: Drilled}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name:    "a region with only unknown health does not count",
 			in:      world("asia-east/a h", "eu-central/a ??", "us-west/a h").policy(rule(2, 0)).drill("d", "us-west", 100),
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
 			name:    "degraded ones count",
 			in:      two("dd", "hh", rule(1, 50)).drill("d", "us-west", 100),
-			omitted: []exclusion{{At: "us-west", Cause: Drilled}},
+			omitted: []exclusionSummary{{At: "us-west", Cause: Drilled}},
 		},
 		{
 			name: "a broken rule is not made worse",
 			in:   two("uu", "hu", rule(0, 50)).drill("d", "eu-central", 100),
-			ignored: []exclusion{{
+			ignored: []exclusionSummary{{
 				At:    "eu-central",
 				Cause: Drilled,
 				Rule:  "would leave 1 of 4 endpoints serving, the policy asks for 50 %",
@@ -117,20 +113,20 @@ func safetyCases() []safetyCase {
 		{
 			name:    "a region that is out does not count",
 			in:      threeRegions(rule(2, 0)).reach("asia-east", catalog.Out).drill("d", "us-west", 100),
-			omitted: []exclusion{{At: "asia-east", Cause: RegionOut}},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
+			omitted: []exclusionSummary{{At: "asia-east", Cause: RegionOut}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
 			name:    "a region with weight 0 does not count",
 			in:      threeRegions(weighted).evacuate("us-west", fromTheStart),
-			omitted: []exclusion{{At: "asia-east/a", Cause: ZeroWeight}},
-			ignored: []exclusion{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
+			omitted: []exclusionSummary{{At: "asia-east/a", Cause: ZeroWeight}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Evacuated, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 		{
 			name:    "a failure during a drill suspends it",
 			in:      threeRegions(rule(2, 0)).reach("eu-central", catalog.Out).drill("d", "us-west", 100),
-			omitted: []exclusion{{At: "eu-central", Cause: RegionOut}},
-			ignored: []exclusion{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
+			omitted: []exclusionSummary{{At: "eu-central", Cause: RegionOut}},
+			ignored: []exclusionSummary{{At: "us-west", Cause: Drilled, Rule: "would leave 1 region serving, the policy asks for 2"}},
 		},
 	}
 }

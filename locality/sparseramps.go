@@ -206,7 +206,7 @@ func excludesNothing(in Input) bool {
 		}
 	}
 	policy, _ := c.Policy(in.Service.Name)
-	return !c.Isolated && !hasOwnExclusions(in.Service) && len(c.Evacuations)+len(policy.FailoverRegions)+len(policy.Weights) == 0
+	return !c.Isolated && !hasOwnExclusions(in.Service) && len(policy.FailoverRegions)+len(policy.Weights) == 0
 }
 
 // hasOwnExclusions reports whether a service carries exclusions that are not among the conditions.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 var rampedName = catalog.ServiceName{Namespace: "shop", Name: "ramped"}
@@ -51,8 +52,6 @@ func randomRampConditions(r *rand.Rand) *catalog.Conditions {
 		c.Reach = map[string]catalog.Reach{region: catalog.Out}
 	case 1:
 		c.Isolated = true
-	case 2:
-		c.Evacuations = map[string]catalog.Evacuation{region: {Region: region}}
 	case 3:
 		c.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: {Weights: map[string]uint32{region: 0}}}
 	case 4:
@@ -106,6 +105,11 @@ func randomRampInput(r *rand.Rand, in Input) Input {
 				Locality: catalog.Locality{Region: "r1"},
 				State:    catalog.BreakerOpen,
 			}}}}
+		}
+	case 13:
+		s.Evacuations = nil
+		if r.IntN(3) == 0 {
+			s.Evacuations = testcatalog.Evacuations(fmt.Sprint("r", r.IntN(3)))
 		}
 	case 11:
 		s.Backends = randomBackends(r, s.Backends, catalog.ServiceName(version.Service)) // as after a rollout

@@ -337,20 +337,7 @@ func (r *Resolution) excludedShare(stable *Resolution) (lost uint64, cause strin
 		if o.Rule != "" || slices.ContainsFunc(stable.Ignored, o.sameExclusion) {
 			continue
 		}
-		part := uint64(Unit)
-		switch o.Cause {
-		case Drilled:
-			part = uint64(min(applicableDrill(r.in.Conditions.Drills, r.Service).Share, Unit))
-		case Evacuated:
-			if e := r.scopedEvacuation(o); e != nil {
-				part = uint64(e.Share)
-			}
-		case Failing:
-			breakers := r.Breakers()
-			i := slices.IndexFunc(breakers, func(b catalog.Breaker) bool { return b.Locality == o.Locality })
-			part = movedShare(&breakers[i], r.in.Reporting)
-		}
-		if part > lost {
+		if part := uint64(cmp.Or(o.Share, Unit)); part > lost {
 			lost, cause = part, o.String()+": "+o.Cause.String()
 		}
 	}

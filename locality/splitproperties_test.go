@@ -16,7 +16,7 @@ import (
 
 // refShares returns the shares that the reference gives to the localities of one version.
 func refShares(in Input, backends []catalog.Backend) (map[string]float64, bool) {
-	in.Service = &catalog.Service{Name: in.Service.Name, Backends: backends}
+	in.Service = withBackends(in.Service, backends)
 	ref, ok, _ := refResolve(in)
 	shares := map[string]float64{}
 	for _, level := range ref.levels {

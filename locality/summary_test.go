@@ -32,16 +32,16 @@ func prioritiesOf(res Resolution) (out []prioritySummary) {
 	return out
 }
 
-// exclusion holds the fields of an [Omission] that tests compare.
-type exclusion struct {
+// exclusionSummary holds the fields of an [Omission] that tests compare.
+type exclusionSummary struct {
 	At    string
 	Cause Cause
 	Rule  string
 }
 
-func exclusionsOf(omissions []Omission) (out []exclusion) {
+func exclusionsOf(omissions []Omission) (out []exclusionSummary) {
 	for _, o := range omissions {
-		out = append(out, exclusion{At: o.String(), Cause: o.Cause, Rule: o.Rule})
+		out = append(out, exclusionSummary{At: o.String(), Cause: o.Cause, Rule: o.Rule})
 	}
 	return out
 }

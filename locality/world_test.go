@@ -1,8 +1,10 @@
 package locality
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -85,14 +87,17 @@ func (in Input) reach(region string, r catalog.Reach) Input {
 // fromTheStart is the start time of an evacuation that begins at epoch.
 const fromTheStart time.Duration = 0
 
-// evacuate adds an evacuation of a region that started at epoch + after.
-func (in Input) evacuate(region string, after time.Duration) Input {
-	if in.Conditions.Evacuations == nil {
-		in.Conditions.Evacuations = make(map[string]catalog.Evacuation)
-	}
-	in.Conditions.Evacuations[region] = catalog.Evacuation{
-		Region: region, Started: epoch.Add(after), Duration: catalog.Duration(10 * time.Minute), Reason: "flood",
-	}
+// evacuate adds an evacuation of a region that started at epoch + after. It puts the evacuations in order, as the catalog does.
+func (in Input) evacuate(region string, after time.Duration, change ...func(*catalog.ActiveEvacuation)) Input {
+	in.evacuateScope(region, 100, append(change, func(e *catalog.ActiveEvacuation) {
+		e.Started = epoch.Add(after)
+		e.Since = e.Started
+		e.Shape.Hold = catalog.Duration(10 * time.Minute)
+		e.Reason = "flood"
+	})...)
+	slices.SortStableFunc(in.Service.Evacuations, func(a, b *catalog.ActiveEvacuation) int {
+		return cmp.Or(cmp.Compare(b.Object.Kind, a.Object.Kind), a.Since.Compare(b.Since), cmp.Compare(a.Object.Name, b.Object.Name))
+	})
 	return in
 }
 

@@ -107,7 +107,7 @@ func TestWrongClock(t *testing.T) {
 			for restarted := range 2 {
 				f.wait(5 * time.Second)
 				withholds := slices.ContainsFunc(backendsOf(wrong, webService), func(b catalog.Backend) bool { return len(b.Withheld) > 0 })
-				if evacuations := wrong.catalog.Conditions().Evacuations; !withholds || len(evacuations) != 1 {
+				if evacuations := wrong.catalog.ScopedEvacuations(); !withholds || len(evacuations) != 1 {
 					f.t.Errorf("after %d restarts, it has the evacuations %v; it withholds the endpoint: %t", restarted, evacuations, withholds)
 				}
 				f.restart(wrong)

@@ -66,7 +66,7 @@ func TestEvacuationAndFailbackInThreeRegions(t *testing.T) {
 	})
 }
 
-// scopedEvacuation evacuates a percentage of a zone and of a region. The evacuation of a whole region is stored as another kind.
+// scopedEvacuation evacuates a percentage of a zone and of a region.
 func (fed threeRegions) scopedEvacuation(t *testbed) {
 	ctx := t.Context()
 	conn := newSocketClient(t, fed.asia).conn

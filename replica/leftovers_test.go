@@ -134,7 +134,7 @@ func TestRegionDeleteLeavesNothingForTheNextRegion(t *testing.T) {
 		machine := redeemMachine(t, east.localOperator(t), east)
 		gone := east.leaveBehind(t, catalog.Scope{Region: "east"}, east.info.Replica.Cluster, west)
 		gone = append(gone, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: "east"})
-		whole := catalog.Evacuation{Region: "east", Started: time.Now(), Duration: catalog.Duration(time.Hour)}
+		whole := catalog.RegionEvacuation{Region: "east", Started: time.Now(), Duration: catalog.Duration(time.Hour)}
 		west.putObject(t, gone[2], string(must.Get(json.Marshal(whole))))
 		kept := west.leaveBehind(t, catalog.Scope{Region: "west"}, west.info.Replica.Cluster)
 		_ = east.stop()

@@ -184,7 +184,7 @@ func (f *simFederation) deletePolicy(n *simNode, service string) error {
 }
 
 func (f *simFederation) evacuate(n *simNode, region string) error {
-	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: region}, "start",
+	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindScopedEvacuation, Name: region}, "start",
 		func(ctx context.Context, s *operator.Server) error {
 			_, err := (&evacuation.Service{Store: s.Store}).Start(ctx, &evacuationpb.StartRequest{
 				Scope: &evacuationpb.Scope{Region: region}, Percent: 100, Duration: durationpb.New(2 * time.Hour),
@@ -194,7 +194,7 @@ func (f *simFederation) evacuate(n *simNode, region string) error {
 }
 
 func (f *simFederation) stopEvacuation(n *simNode, region string) error {
-	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: region}, "stop",
+	return f.writeObject(n, catalog.ObjectKey{Kind: catalog.KindScopedEvacuation, Name: region}, "stop",
 		func(ctx context.Context, s *operator.Server) error {
 			request := &evacuationpb.StopRequest{Scope: &evacuationpb.Scope{Region: region}}
 			_, err := (&evacuation.Service{Store: s.Store}).Stop(ctx, request)

@@ -182,7 +182,7 @@ func (f *simFederation) watchDeletions(ctx context.Context, n *simNode, c *catal
 
 // writtenByOperators returns the versions of the live objects that the tests write.
 func writtenByOperators(objects []*catalog.Object) map[catalog.ObjectKey]catalog.ObjectVersion {
-	kinds := []catalog.ObjectKind{catalog.KindPolicy, catalog.KindEvacuation, simAdmin.Kind, simMaintenance.Kind}
+	kinds := []catalog.ObjectKind{catalog.KindPolicy, catalog.KindScopedEvacuation, simAdmin.Kind, simMaintenance.Kind}
 	versions := map[catalog.ObjectKey]catalog.ObjectVersion{}
 	for _, o := range objects {
 		if !o.Deleted && slices.Contains(kinds, o.Kind) {

@@ -84,7 +84,7 @@ func (f *simFederation) requireLiveAnswers(n *simNode) {
 func (f *simFederation) wrongAnswer(n *simNode) error {
 	res, _ := resolve(n, webService)
 	for _, o := range slices.Concat(res.Omitted, res.Ignored) {
-		evacuation := n.catalog.Object(catalog.ObjectKey{Kind: catalog.KindEvacuation, Name: o.Region})
+		evacuation := n.catalog.Object(catalog.ObjectKey{Kind: catalog.KindScopedEvacuation, Name: o.Region})
 		isEvacuated := o.Cause == locality.Evacuated && evacuation != nil && !evacuation.Deleted
 		hasHealthy := slices.ContainsFunc(backendsOf(n, webService), func(b catalog.Backend) bool {
 			return b.Region == o.Region && slices.Contains(b.Health, catalog.Healthy)

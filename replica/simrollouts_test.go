@@ -81,7 +81,7 @@ func (f *simFederation) finishRollouts() {
 		}
 		switch {
 		case leader == nil:
-		case len(leader.catalog.Conditions().Evacuations) > 0 && slices.ContainsFunc(openRollouts(leader), isPaused),
+		case len(leader.catalog.ScopedEvacuations()) > 0 && slices.ContainsFunc(openRollouts(leader), isPaused),
 			slices.ContainsFunc(openRollouts(leader), lacksEndpoints):
 			f.commandRollouts(leader, rollout.Command{Verb: rollout.Abort})
 		case slices.ContainsFunc(openRollouts(leader), needsPromotion):

@@ -64,7 +64,7 @@ func (v vantage) targetsOf(s *catalog.Service) (targets []target) {
 	policy, _ := v.conditions.Policy(s.Name)
 	res := locality.Resolve(locality.Input{Service: s, Conditions: v.conditions, Client: catalog.Locality{Region: v.Region}, DirectOnly: true})
 	for _, b := range locality.InOwnNetwork(locality.AllBackends(s), v.conditions.Topology) {
-		isAllowed := len(policy.FailoverRegions) == 0 || slices.Contains(policy.FailoverRegions, b.Region)
+		isAllowed := policy.Allows(b.Region)
 		if b.Set == nil || !isAllowed || v.conditions.Reach[b.Region] == catalog.Out || v.skips(b.Set.Service) {
 			continue
 		}

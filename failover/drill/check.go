@@ -214,7 +214,7 @@ func (ev *evaluator) regions() []Finding {
 				out = append(out, f)
 			}
 		}
-		if _, evacuated := c.Evacuations[name]; evacuated {
+		if ev.world.isEvacuated(name) {
 			found := "it is evacuated, so it cannot take over any traffic"
 			if name == drilledRegion {
 				found = "it is already evacuated, so the drill would move little or no traffic"

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 // groupSummary is a [Group] with its loads in whole percent.
@@ -122,7 +123,7 @@ func TestMakePlan(t *testing.T) {
 	silent := newWorld(inWestAndEurope("a"))
 	silent.Conditions.Reach["asia-east"] = catalog.Silent
 	evacuated := newWorld(inWestAndEurope("a"))
-	evacuated.Conditions.Evacuations["eu-central"] = catalog.Evacuation{Region: "eu-central"}
+	evacuated.Services[0].Evacuations = testcatalog.Evacuations("eu-central")
 	gated := newWorld(inWestAndEurope("a")).safety("default", catalog.Safety{Gates: []string{"shop", "till", "vault"}})
 	gated.Gates["till"] = catalog.Gate{Operators: []string{"bo", "cy"}, OpenUntil: noon} // just closed; "shop" is open, "vault" is missing
 	withRunningDrill := newWorld(inWestAndEurope("a"))

@@ -35,6 +35,13 @@ type World struct {
 	NeedsNoProof bool
 }
 
+// isEvacuated reports whether a whole region is evacuated. Every service has such an evacuation.
+func (w *World) isEvacuated(region string) bool {
+	return len(w.Services) > 0 && slices.ContainsFunc(w.Services[0].Evacuations, func(e *catalog.ActiveEvacuation) bool {
+		return e.Scope.Region == region && e.TakesRegionAtOnce()
+	})
+}
+
 // without returns the conditions without the effect of the drill with this ID.
 func (w *World) without(id string) *catalog.Conditions {
 	if !slices.ContainsFunc(w.Conditions.Drills, func(d catalog.DrillInForce) bool { return d.ID == id }) {

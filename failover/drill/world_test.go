@@ -23,7 +23,6 @@ func newWorld(services ...*catalog.Service) World {
 		Region:        "us-west",
 		Reach:         map[string]catalog.Reach{},
 		Policies:      map[string]catalog.Policy{},
-		Evacuations:   map[string]catalog.Evacuation{},
 		RTT:           map[string]time.Duration{"eu-central": 80 * time.Millisecond, "asia-east": 120 * time.Millisecond},
 		ClusterRegion: map[string]string{},
 	}

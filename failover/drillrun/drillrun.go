@@ -246,12 +246,11 @@ func (r *Runner) World(now time.Time) *world {
 	w := &world{
 		now: now, region: r.Members.Self.Region, Members: r.Members.Regions(),
 		drills: r.Catalog.Drills(), seen: map[string]time.Time{},
-		isolated:    cond.Isolated || cond.CutOff != "",
-		probing:     awaitsProbes(cond, r.Members.Others()),
-		evacuations: slices.Sorted(maps.Keys(cond.Evacuations)),
-		judge:       r.Judge,
-		failing:     func(string) string { return "" },
-		blocked:     func(name string) bool { return blocked(drillstore.Schedules(r.Catalog)[name], now) },
+		isolated: cond.Isolated || cond.CutOff != "",
+		probing:  awaitsProbes(cond, r.Members.Others()),
+		judge:    r.Judge,
+		failing:  func(string) string { return "" },
+		blocked:  func(name string) bool { return blocked(drillstore.Schedules(r.Catalog)[name], now) },
 	}
 	for _, e := range r.Catalog.ScopedEvacuations() {
 		if !e.FromCluster() { // a namespace must not be able to prevent scheduled drills

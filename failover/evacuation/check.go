@@ -15,22 +15,18 @@ var (
 	codeEvacuationEnding  = problem.Failover.Declare("evacuation-ending", problem.Warning, "Evacuation ends soon")
 )
 
-// Snapshot has the scoped evacuations of one moment. Those of whole regions are among the facts.
+// Snapshot has the evacuations of one moment.
 type Snapshot struct{ Scoped []*catalog.ActiveEvacuation }
 
 // WriteStatus implements [feature.StatusWriter].
 func (s *Snapshot) WriteStatus(facts *feature.Facts, out *pb.StatusResponse) {
-	out.Evacuations = ofRegions(facts)
-	out.ScopedEvacuations = describeAllScoped(facts, s.Scoped)
+	out.Evacuations, out.ScopedEvacuations = describeAll(facts, s.Scoped)
 }
 
 // Examine implements [feature.Snapshot].
 func (s *Snapshot) Examine(facts *feature.Facts) (problems []feature.Problem) {
-	for _, e := range ofRegions(facts) {
-		problems = append(problems, examine(facts, e, 0)...)
-	}
 	for _, e := range s.Scoped {
-		problems = append(problems, examine(facts, describeScoped(facts, e), time.Duration(e.Shape.Return))...)
+		problems = append(problems, examine(facts, describe(facts, e), time.Duration(e.Shape.Return))...)
 	}
 	return problems
 }

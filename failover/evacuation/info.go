@@ -14,48 +14,45 @@ import (
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 )
 
 // perPercent is one percent in parts per million.
 const perPercent = locality.Unit / 100
 
-// ofRegions describes the active evacuations of whole regions, ordered by region.
-func ofRegions(facts *feature.Facts) (out []*pb.EvacuationInfo) {
-	for _, o := range facts.Living(catalog.KindEvacuation) {
-		// The catalog decides whether the evacuation is still active, so that a writer whose clock is
-		// ahead cannot extend it.
-		if e, ok := facts.Conditions.Evacuations[o.Name]; ok {
-			out = append(out, describeRegion(facts, e, o))
+// describeAll describes evacuations in the two lists of the API. The first has those that take a whole region at once.
+func describeAll(facts *feature.Facts, active []*catalog.ActiveEvacuation) (ofRegions, others []*pb.EvacuationInfo) {
+	for _, e := range active {
+		if info := describe(facts, e); info.Scope == nil {
+			ofRegions = append(ofRegions, info)
+		} else {
+			others = append(others, info)
 		}
 	}
-	return out
+	slices.SortStableFunc(ofRegions, func(a, b *pb.EvacuationInfo) int { return strings.Compare(a.Region, b.Region) })
+	return ofRegions, others
 }
 
-func describeRegion(facts *feature.Facts, e catalog.Evacuation, o *catalog.Object) *pb.EvacuationInfo {
-	info := describe(facts, catalog.Scope{Region: e.Region}, "", e.Started, time.Duration(e.Duration))
-	info.Reason = e.Reason
-	info.Forced = e.Forced
-	info.CloseConnections = e.CloseConnections
+func describe(facts *feature.Facts, e *catalog.ActiveEvacuation) *pb.EvacuationInfo {
+	info := &pb.EvacuationInfo{
+		Region:           e.Scope.Region,
+		Started:          timestamppb.New(e.Started),
+		Duration:         durationpb.New(e.Shape.Length()),
+		Until:            timestamppb.New(e.Until()),
+		Remaining:        durationpb.New(min(e.Until().Sub(facts.Now), e.Shape.Length())),
+		Reason:           e.Reason,
+		Forced:           e.Forced,
+		CloseConnections: e.CloseConnections,
+		Meta:             objectapi.MetaOf(e.Object),
+		NotFollowedBy:    unreachableRegions(facts),
+	}
+	info.Ignored, info.MovesNothing = ignoredBy(facts, e.Scope, e.Object.Name)
 	if e.CloseAllAfter > 0 {
 		info.CloseAllAfter = durationpb.New(time.Duration(e.CloseAllAfter))
 	}
-	info.Meta = objectapi.MetaOf(o)
-	info.NotFollowedBy = unreachableRegions(facts)
-	return info
-}
-
-func describeScoped(facts *feature.Facts, e *catalog.ActiveEvacuation) *pb.EvacuationInfo {
-	info := describe(facts, e.Scope, e.Object.Name, e.Started, e.Shape.Length())
-	info.Reason = e.Reason
-	info.Forced = e.Forced
-	info.CloseConnections = e.CloseConnections
-	if e.CloseAllAfter > 0 {
-		info.CloseAllAfter = durationpb.New(time.Duration(e.CloseAllAfter))
+	if e.TakesRegionAtOnce() {
+		return info
 	}
-	info.Meta = objectapi.MetaOf(e.Object)
-	info.NotFollowedBy = unreachableRegions(facts)
 	info.Scope = &pb.EvacuationScope{
 		Zone:         e.Scope.Zone,
 		Cluster:      e.Scope.Cluster,
@@ -70,25 +67,6 @@ func describeScoped(facts *feature.Facts, e *catalog.ActiveEvacuation) *pb.Evacu
 		info.Scope.KubernetesObject = e.Object.Name
 	}
 	return info
-}
-
-func describeAllScoped(facts *feature.Facts, active []*catalog.ActiveEvacuation) []*pb.EvacuationInfo {
-	return lists.Map(active, func(e *catalog.ActiveEvacuation) *pb.EvacuationInfo { return describeScoped(facts, e) })
-}
-
-// describe fills in what both kinds have in common. name is as in [locality.Omission.Evacuation].
-func describe(facts *feature.Facts, scope catalog.Scope, name string, started time.Time, length time.Duration) *pb.EvacuationInfo {
-	until := started.Add(length)
-	ignored, movesNothing := ignoredBy(facts, scope, name)
-	return &pb.EvacuationInfo{
-		Region:       scope.Region,
-		Started:      timestamppb.New(started),
-		Duration:     durationpb.New(length),
-		Until:        timestamppb.New(until),
-		Remaining:    durationpb.New(min(until.Sub(facts.Now), length)),
-		Ignored:      ignored,
-		MovesNothing: movesNothing,
-	}
 }
 
 // ScopeOf returns the scope of a described evacuation.

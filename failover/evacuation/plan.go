@@ -3,7 +3,6 @@ package evacuation
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -98,10 +97,6 @@ func withoutDrillsAnd(scope catalog.Scope, w drill.World) drill.World {
 	w.Drills = nil
 	w.Conditions = new(*w.Conditions)
 	w.Conditions.Drills = nil
-	w.Conditions.Evacuations = maps.Clone(w.Conditions.Evacuations)
-	if scope == (catalog.Scope{Region: scope.Region}) {
-		delete(w.Conditions.Evacuations, scope.Region)
-	}
 	replaced := func(e *catalog.ActiveEvacuation) bool { return e.Scope == scope && !e.FromCluster() }
 	w.Services = slices.Clone(w.Services)
 	for i, s := range w.Services {

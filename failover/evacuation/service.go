@@ -3,7 +3,6 @@ package evacuation
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +25,7 @@ const (
 	minDuration = time.Second
 	maxDuration = 24 * time.Hour
 	maxReason   = 256 // bytes
-	// maxScoped is how many scoped evacuations of operators can be active.
+	// maxScoped is how many evacuations of operators can be active. That of a whole region is never refused.
 	maxScoped = 256
 )
 
@@ -51,19 +50,12 @@ func (s *Service) Feature(raft feature.Raft) feature.Feature {
 }
 
 func (s *Service) facts() *feature.Facts {
-	facts := &feature.Facts{
+	return &feature.Facts{
 		Now:        s.Now(),
 		Conditions: s.Catalog.Conditions(),
 		Services:   s.Catalog.Services(),
-		Objects:    s.All(catalog.KindEvacuation),
 		Members:    s.Known.Regions(),
 	}
-	for _, region := range facts.Members {
-		for _, r := range s.Known.Of(region) {
-			facts.Replicas = append(facts.Replicas, &r)
-		}
-	}
-	return facts
 }
 
 // Start implements the gRPC service.
@@ -72,17 +64,14 @@ func (s *Service) Start(ctx context.Context, r *evacuationpb.StartRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	if isWholeRegionAtOnce(e) {
-		return s.startRegion(ctx, e)
-	}
 	active := slices.DeleteFunc(slices.Clone(s.Catalog.ScopedEvacuations()), (*catalog.ActiveEvacuation).FromCluster)
 	if current, exists := s.current(e.Scope); exists {
 		e.From, e.Since = current.Share, current.Since
-	} else if len(active) >= maxScoped {
+	} else if len(active) >= maxScoped && !e.TakesRegionAtOnce() {
 		return nil, apierror.Unmet("TOO_MANY", "%d evacuations are active, which is the limit; evacuate a wider scope, "+
 			"or stop some of those that \"federator evacuate\" lists", len(active))
 	}
-	o, err := s.replace(ctx, e.Scope, catalog.KindScopedEvacuation, e)
+	o, err := s.write(ctx, e)
 	if err != nil {
 		return nil, err
 	}
@@ -95,33 +84,7 @@ func (s *Service) Start(ctx context.Context, r *evacuationpb.StartRequest) (*pb.
 	if current, exists := s.current(e.Scope); exists { // unless it has already ended
 		started.Share = current.Share
 	}
-	return describeScoped(s.facts(), started), nil
-}
-
-// startRegion stores the evacuation of a whole region, which has a kind of its own.
-func (s *Service) startRegion(ctx context.Context, wanted catalog.ScopedEvacuation) (*pb.EvacuationInfo, error) {
-	e := catalog.Evacuation{
-		Region:           wanted.Scope.Region,
-		Started:          wanted.Started,
-		Duration:         wanted.Shape.Hold,
-		Reason:           wanted.Reason,
-		Forced:           wanted.Forced,
-		CloseConnections: wanted.CloseConnections,
-		CloseAllAfter:    wanted.CloseAllAfter,
-	}
-	o, err := s.replace(ctx, wanted.Scope, catalog.KindEvacuation, e)
-	if err != nil {
-		return nil, err
-	}
-	facts := s.facts()
-	facts.Conditions = new(*facts.Conditions) // the catalog may not have the evacuation yet
-	facts.Conditions.Evacuations = maps.Clone(facts.Conditions.Evacuations)
-	facts.Conditions.Evacuations[e.Region] = e
-	return describeRegion(facts, e, o), nil
-}
-
-func isWholeRegionAtOnce(e catalog.ScopedEvacuation) bool {
-	return e.Scope == catalog.Scope{Region: e.Scope.Region} && e.Target == locality.Unit && e.Shape.Ramp == 0 && e.Shape.Return == 0
+	return describe(s.facts(), started), nil
 }
 
 // parse returns the evacuation that a request asks for.
@@ -214,12 +177,8 @@ func (s *Service) checkExists(scope catalog.Scope) error {
 	return nil
 }
 
-// current returns an operator's active evacuation of exactly this scope, of either kind.
+// current returns an operator's active evacuation of exactly this scope.
 func (s *Service) current(scope catalog.Scope) (catalog.ActiveEvacuation, bool) {
-	if e, exists := s.Catalog.Conditions().Evacuations[scope.Region]; exists && scope == (catalog.Scope{Region: scope.Region}) {
-		whole := catalog.ScopedEvacuation{Scope: scope, Since: e.Started, Reason: e.Reason, Forced: e.Forced}
-		return catalog.ActiveEvacuation{ScopedEvacuation: whole, Share: locality.Unit}, true
-	}
 	for _, e := range s.Catalog.ScopedEvacuations() {
 		if e.Scope == scope && !e.FromCluster() {
 			return *e, true
@@ -228,27 +187,13 @@ func (s *Service) current(scope catalog.Scope) (catalog.ActiveEvacuation, bool) 
 	return catalog.ActiveEvacuation{}, false
 }
 
-// stored returns the keys of the objects that hold an operator's evacuation of a scope, even if that has ended.
-func (s *Service) stored(scope catalog.Scope) (keys []catalog.ObjectKey) {
-	keys = []catalog.ObjectKey{scope.Key(catalog.KindEvacuation), scope.Key(catalog.KindScopedEvacuation)}
-	return slices.DeleteFunc(keys, func(key catalog.ObjectKey) bool { return s.Find(key.Kind, key.Name) == nil })
-}
-
-// replace writes the evacuation of a scope, and then deletes that of the other kind. So no traffic returns in between.
-func (s *Service) replace(ctx context.Context, scope catalog.Scope, kind catalog.ObjectKind, spec any) (*catalog.Object, error) {
-	o, err := s.Write(ctx, scope.Key(kind), spec)
-	if err != nil {
-		return nil, err
+// write stores an evacuation. It then deletes one that an older release has stored for the scope, so that no traffic returns in between.
+func (s *Service) write(ctx context.Context, e catalog.ScopedEvacuation) (*catalog.Object, error) {
+	o, err := s.Write(ctx, e.Scope.Key(catalog.KindScopedEvacuation), e)
+	if older := e.Scope.Key(catalog.KindEvacuation); err == nil && s.Find(older.Kind, older.Name) != nil {
+		_, err = s.Write(ctx, older, nil)
 	}
-	for _, key := range s.stored(scope) {
-		if key.Kind == kind {
-			continue
-		}
-		if _, err := s.Write(ctx, key, nil); err != nil {
-			return nil, err
-		}
-	}
-	return o, nil
+	return o, err
 }
 
 // Stop implements the gRPC service.
@@ -269,12 +214,13 @@ func (s *Service) Stop(ctx context.Context, r *evacuationpb.StopRequest) (*evacu
 	e.Target, e.From = current.Share, 0
 	e.Shape = catalog.Shape{Return: catalog.Duration(back)}
 	e.Started = s.Now().UTC()
-	_, err = s.replace(ctx, scope, catalog.KindScopedEvacuation, e)
+	_, err = s.write(ctx, e)
 	return &evacuationpb.StopResponse{}, err
 }
 
 func (s *Service) stop(ctx context.Context, scope catalog.Scope) error {
-	keys := s.stored(scope)
+	keys := []catalog.ObjectKey{scope.Key(catalog.KindEvacuation), scope.Key(catalog.KindScopedEvacuation)}
+	keys = slices.DeleteFunc(keys, func(key catalog.ObjectKey) bool { return s.Find(key.Kind, key.Name) == nil })
 	if len(keys) == 0 {
 		return s.notEvacuated(scope)
 	}
@@ -288,7 +234,7 @@ func (s *Service) stop(ctx context.Context, scope catalog.Scope) error {
 
 // notEvacuated returns the error for a scope that has no evacuation of an operator.
 func (s *Service) notEvacuated(scope catalog.Scope) error {
-	others := slices.Collect(maps.Keys(s.Catalog.Conditions().Evacuations))
+	var others []string
 	for _, e := range s.Catalog.ScopedEvacuations() {
 		if e.FromCluster() && e.Scope == scope {
 			cluster, name, _ := strings.Cut(e.Object.Name, "/")
@@ -300,7 +246,7 @@ func (s *Service) notEvacuated(scope catalog.Scope) error {
 	return apierror.Missing("evacuation", Arguments(scope), others)
 }
 
-// deleteEnded deletes the scoped evacuations that this region wrote, some time after they have ended everywhere.
+// deleteEnded deletes the evacuations that this region wrote, some time after they have ended everywhere.
 func (s *Service) deleteEnded(ctx context.Context, raft feature.Raft) error {
 	return feature.DeleteOwn(ctx, raft, s.Catalog, catalog.KindScopedEvacuation, func(_ *catalog.Object, e *catalog.ScopedEvacuation) bool {
 		return s.Now().Sub(e.Until()) > time.Hour

@@ -24,10 +24,8 @@ const arrivesNowhere = ", and has reached no other server"
 // List implements the gRPC service.
 func (s *Service) List(ctx context.Context, _ *evacuationpb.ListRequest) (*evacuationpb.ListResponse, error) {
 	facts := s.facts()
-	out := &evacuationpb.ListResponse{
-		Evacuations:       ofRegions(facts),
-		ScopedEvacuations: describeAllScoped(facts, s.Catalog.ScopedEvacuations()),
-	}
+	out := &evacuationpb.ListResponse{}
+	out.Evacuations, out.ScopedEvacuations = describeAll(facts, s.Catalog.ScopedEvacuations())
 	all := slices.Concat(out.Evacuations, out.ScopedEvacuations)
 	if len(all) == 0 {
 		return out, nil

@@ -17,8 +17,8 @@ func (s *Service) FindWeakened(ctx context.Context, r *evacuationpb.StartRequest
 	}
 	facts := s.facts()
 	facts.Services = nil // which of them ignore an evacuation does not matter, and takes long to find out
-	for _, e := range append(ofRegions(facts), describeAllScoped(facts, s.Catalog.ScopedEvacuations())...) {
-		if ScopeOf(e) == scope && isAnothers(e, r, s.Meta(ctx).Actor) && weakens(r, e) {
+	for _, active := range s.Catalog.ScopedEvacuations() {
+		if e := describe(facts, active); active.Scope == scope && isAnothers(e, r, s.Meta(ctx).Actor) && weakens(r, e) {
 			return &evacuationpb.Weakened{Evacuation: e}, nil
 		}
 	}

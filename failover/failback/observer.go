@@ -141,9 +141,41 @@ func (o *observer) observeService(s *catalog.Service, cond *catalog.Conditions, 
 		o.note(s.Name, at, down || h.breakerOpen, now)
 	}
 	o.serving[s.Name] = serving
+	o.noteReplaced(s, cond, availableIn)
 	o.forget(s.Name, func(f catalog.Failure) bool {
 		return !zones[f.Locality].exists && now.Sub(f.Failed) > forgetEmptyAfter && o.count() > catalog.MaxFailures/2
 	})
+}
+
+// noteReplaced marks the held localities that a later region has replaced, if the service fails over in one direction. The mark stays
+// until the release, whatever fails meanwhile. The outage of a region is shared by all services, so the service gets a copy of it.
+func (o *observer) noteReplaced(s *catalog.Service, cond *catalog.Conditions, availableIn map[string]bool) {
+	policy, _ := cond.Policy(s.Name)
+	if !policy.FailsOverOneWay() {
+		return
+	}
+	last := -1 // the position of the last region that can serve
+	for region, available := range availableIn {
+		if reach := cond.Reach[region]; available && policy.Allows(region) && reach != catalog.Silent && reach != catalog.Out {
+			last = max(last, policy.Position(cond.Region, region))
+		}
+	}
+	for _, h := range s.Holds {
+		if h.SeenBy != cond.Region || !h.Replaced && policy.Position(cond.Region, h.Region) >= last {
+			continue
+		}
+		h.Service = s.Name
+		h.Replaced = true
+		list := o.failures[s.Name]
+		switch i := slices.IndexFunc(list, func(f catalog.Failure) bool { return f.Locality == h.Locality }); {
+		case i < 0:
+			o.failures[s.Name] = append(list, h.Failure)
+		case list[i].Failed.Before(h.Failed): // an operator may have released the earlier failure
+			list[i] = h.Failure
+		default:
+			list[i].Replaced = true
+		}
+	}
 }
 
 func (o *observer) count() (n int) {

@@ -105,6 +105,49 @@ func TestObserverRecordsTheOutageOfARegionOnce(t *testing.T) {
 	}
 }
 
+// east is the primary and west its standby. The region east is out from minute 0, and returns in minute 2.
+func TestObserverMarksAPrimaryThatTheStandbyHasReplaced(t *testing.T) {
+	policy := catalog.Policy{
+		RegionOrder: []string{"east", "west"}, FixedOrder: new(true),
+		Failback: &catalog.Failback{Manual: true}, PanicThresholdPercent: new(uint32(0)),
+	}
+	const up, down = catalog.Healthy, catalog.Unhealthy
+	for name, tt := range map[string]struct {
+		// primary and standby are the health in each minute.
+		primary, standby []catalog.Health
+		want             bool
+	}{
+		"it is never promoted":  {[]catalog.Health{up, up, up, up}, []catalog.Health{down, down, down, down}, false},
+		"it is promoted":        {[]catalog.Health{up, up, up, up}, []catalog.Health{down, up, up, up}, true},
+		"it fails later":        {[]catalog.Health{up, up, up, up}, []catalog.Health{down, up, down, down}, true},
+		"the old one flaps too": {[]catalog.Health{up, up, up, down, up}, []catalog.Health{down, up, down, down, down}, true},
+	} {
+		o := newObserver(catalog.FailureRecord{})
+		for i := range tt.standby {
+			cond := seenFromWest(catalog.Reachable, catalog.Reachable)
+			if i < 2 {
+				cond.Reach["east"] = catalog.Out
+			}
+			cond.Policies = map[string]catalog.Policy{checkout.String(): policy}
+			s := inEastA(tt.primary[i])
+			s.Backends = append(s.Backends, inEastA(tt.standby[i]).Backends[0])
+			s.Backends[1].Region = "west"
+			for _, f := range o.record().Failures {
+				s.Holds = append(s.Holds, catalog.Hold{Failure: f, SeenBy: "west"})
+			}
+			o.observeRegions(cond, minute(i))
+			o.observeService(s, cond, minute(i))
+		}
+		replaced := map[string]bool{}
+		for _, f := range o.record().Failures {
+			replaced[f.Region] = replaced[f.Region] || f.Replaced && f.Service == checkout
+		}
+		if replaced["east"] != tt.want || replaced["west"] {
+			t.Errorf("%s: got the replaced regions %v, want east %t and west false", name, replaced, tt.want)
+		}
+	}
+}
+
 func TestObserverDoesNotBlameOthersForItsIsolation(t *testing.T) {
 	o := newObserver(catalog.FailureRecord{})
 	o.observeRegions(seenFromWest(catalog.Out, catalog.Out), start)

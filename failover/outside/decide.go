@@ -121,7 +121,7 @@ func shareOf(res *locality.Resolution, region string) (share uint32) {
 // hasAvailable reports whether a region has an available endpoint that the policy lets serve.
 func hasAvailable(s *catalog.Service, c *catalog.Conditions, region string) bool {
 	policy, _ := c.Policy(s.Name)
-	if c.Reach[region] == catalog.Out || len(policy.FailoverRegions) > 0 && !slices.Contains(policy.FailoverRegions, region) {
+	if c.Reach[region] == catalog.Out || !policy.Allows(region) {
 		return false
 	}
 	return slices.ContainsFunc(locality.AllBackends(s), func(b catalog.Backend) bool {

@@ -2,7 +2,6 @@ package outside
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 var web = catalog.ServiceName{Namespace: "shop", Name: "web"}
@@ -24,10 +24,9 @@ type fixture struct {
 
 func newFixture() *fixture {
 	f := &fixture{service: &catalog.Service{Name: web}, conditions: &catalog.Conditions{
-		Region:      "us",
-		Reach:       map[string]catalog.Reach{},
-		Evacuations: map[string]catalog.Evacuation{},
-		Policies:    map[string]catalog.Policy{web.String(): {OutsideTraffic: &catalog.OutsideTraffic{}}},
+		Region:   "us",
+		Reach:    map[string]catalog.Reach{},
+		Policies: map[string]catalog.Policy{web.String(): {OutsideTraffic: &catalog.OutsideTraffic{}}},
 	}}
 	for _, region := range []string{"asia", "eu", "us"} {
 		f.conditions.Reach[region] = catalog.Reachable
@@ -60,9 +59,7 @@ func (f *fixture) fail(endpoints int, regions ...string) {
 }
 
 func (f *fixture) evacuate(regions ...string) {
-	for i, region := range regions {
-		f.conditions.Evacuations[region] = catalog.Evacuation{Region: region, Started: time.Unix(int64(i), 0)}
-	}
+	f.service.Evacuations = append(f.service.Evacuations, testcatalog.Evacuations(regions...)...)
 }
 
 func (f *fixture) drill(scope catalog.Scope, percent uint32) {
@@ -175,13 +172,14 @@ func TestDecideNeverWithdrawsTheLastRegion(t *testing.T) {
 		for _, region := range ofProvider {
 			view := *f.conditions
 			view.Region = region
+			service := *f.service
 			if partitioned {
 				view.Reach = map[string]catalog.Reach{"asia": catalog.ControlPlaneLost, "eu": catalog.ControlPlaneLost, "us": catalog.ControlPlaneLost}
 				view.Reach[region] = catalog.Reachable
-				view.Evacuations = maps.Clone(view.Evacuations)
-				maps.DeleteFunc(view.Evacuations, func(evacuated string, _ catalog.Evacuation) bool { return evacuated != region })
+				isOfAnother := func(e *catalog.ActiveEvacuation) bool { return e.Scope.Region != region }
+				service.Evacuations = slices.DeleteFunc(slices.Clone(service.Evacuations), isOfAnother)
 			}
-			works, serves := hasAvailable(f.service, &view, region), !Decide(f.service, &view, region).Leave
+			works, serves := hasAvailable(&service, &view, region), !Decide(&service, &view, region).Leave
 			anyWorks = anyWorks || works
 			anyServes = anyServes || serves
 			servingWorks = servingWorks || works && serves

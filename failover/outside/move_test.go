@@ -23,7 +23,7 @@ func TestStrandedUnlessTheProviderPollsARegionThatTakesOver(t *testing.T) {
 		"it is unknown whether a provider polls": {polled: ages{}, incomplete: true, want: true},
 	} {
 		f, now := newFixture(), time.Now()
-		f.conditions.Evacuations["us"] = catalog.Evacuation{Region: "us"}
+		f.evacuate("us")
 		f.fail(10, c.failed)
 		polls := map[string]Polls{"us": {Complete: !c.incomplete}}
 		for region, age := range c.polled {

@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -112,11 +111,6 @@ func (w World) Disruption(r *canary.Rollout, without []string) string {
 		reach, known := w.Conditions.Reach[region]
 		if region != w.Conditions.Region && !slices.Contains(without, region) && (!known || reach != catalog.Reachable || w.Conditions.Isolated) {
 			return fmt.Sprintf("region %s is unreachable; to go on without it, run \"federator rollout promote %s --without %s\"", region, r.ID, region)
-		}
-	}
-	for _, region := range slices.Sorted(maps.Keys(w.Conditions.Evacuations)) {
-		if !slices.Contains(without, region) {
-			return "region " + region + " is evacuated"
 		}
 	}
 	if w.Service != nil {

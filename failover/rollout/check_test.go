@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/test/support/kindtest"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 func TestWhatBlocksOrPausesARollout(t *testing.T) {
@@ -38,7 +39,7 @@ func TestWhatBlocksOrPausesARollout(t *testing.T) {
 		"a drill of another service": {drill("cart"), ""},
 		"an unreachable region":      {func(w *World) { w.Conditions.Reach["b"] = catalog.Silent }, "--without b"},
 		"a region that was left out": {func(w *World) { w.Conditions.Reach["c"] = catalog.Out }, ""},
-		"an evacuation":              {func(w *World) { w.Conditions.Evacuations = map[string]catalog.Evacuation{"b": {}} }, "region b is evacuated"},
+		"an evacuation":              {func(w *World) { w.Service.Evacuations = testcatalog.Evacuations("b") }, "region b is evacuated"},
 	} {
 		f, ports := newFederation(false, "v2"), []catalog.Port{{Protocol: catalog.TCP, Number: 80}}
 		r := f.rollouts[0]

@@ -100,7 +100,7 @@ func footprintOf(s *catalog.Service, c *catalog.Conditions, lost Outage) (f foot
 		if b.Set == nil {
 			continue
 		}
-		allowed := len(policy.FailoverRegions) == 0 || slices.Contains(policy.FailoverRegions, b.Region)
+		allowed := policy.Allows(b.Region)
 		isOut := c.Reach[b.Region] == catalog.Out
 		isTouched := lost.touches(b.Region)
 		remains := false

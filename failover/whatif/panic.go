@@ -2,7 +2,6 @@ package whatif
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
@@ -37,7 +36,7 @@ func keepsHealthyRegion(s *catalog.Service, c *catalog.Conditions, lost Outage) 
 	policy, _ := c.Policy(s.Name)
 	for i := range s.Backends {
 		region := s.Backends[i].Region
-		allowed := len(policy.FailoverRegions) == 0 || slices.Contains(policy.FailoverRegions, region)
+		allowed := policy.Allows(region)
 		if allowed && !lost.touches(region) && c.Reach[region] != catalog.Out && isWhollyHealthy(s, region) {
 			return true
 		}

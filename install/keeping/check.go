@@ -129,7 +129,11 @@ func (all requests) Examine(facts *installed.Facts) []feature.Problem {
 		}
 		reported++
 		action := "see " + facts.In(x.Namespace).KubectlInNamespace("describe serviceexport "+x.Name)
-		e.Note(feature.Warning, codeNotKept,
+		severity := feature.Warning
+		if found != nil && found.Reason == keptname.ReasonForbidden {
+			severity = feature.Error
+		}
+		e.Note(severity, codeNotKept,
 			fmt.Sprintf("the name of Service %s/%s to be kept in the form %.20q", x.Namespace, x.Name, x.Annotations[keptname.Annotation]),
 			why, action)
 	}

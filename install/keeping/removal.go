@@ -75,7 +75,7 @@ func Remaining(ctx context.Context, c *laptop.Cluster) []string {
 func GiveBack(ctx context.Context, c *laptop.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := keptname.GiveBack(ctx, c.Core, false); err != nil {
+	if err := keptname.GiveBack(ctx, c.Core, false, nil); err != nil {
 		return fmt.Errorf("context %s: give the kept names back: %w", c.Context, err)
 	}
 	return nil

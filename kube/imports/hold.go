@@ -73,7 +73,7 @@ func (in *Input) movesCalls(class portClass, pods int) bool {
 			switch e := &loc.Endpoints[i]; {
 			case loc.Weight == 0 || e.Weight == 0:
 			case in.isOwnPod(e):
-				pods -= btoi(!e.Drilled && e.Evacuating == 0)
+				pods -= btoi(e.Leaving == 0)
 			case isSteered || loc.Region != in.Region || e.Version != nil:
 				return true
 			}
@@ -107,7 +107,8 @@ func (p *planner) planHold(wanted, holds bool) {
 			Message: "calls must leave the Service's own pods, so its selector has the key " + keptname.Key})
 	}
 	// The record of the key is written after the key and removed before it. A record without the key means that it was taken away.
-	record := wanted && (held || takes || k.Form == catalog.KeptYielded)
+	// Without a record the key is added again, as it must be for pods that are forbidden.
+	record := wanted && (held || takes || k.Form == catalog.KeptYielded) && !p.forbidsOwnPods()
 	switch have := k.podsService; {
 	case k.service == nil || !keptname.SelectsPods(k.service) || !wanted && !holds:
 		if have != nil && have.DeletionTimestamp == nil {
@@ -152,7 +153,7 @@ const (
 )
 
 // giveBackIfLast gives the kept names back to Kubernetes, unless another replica goes on following them. Replicas that stop
-// together all do so.
+// together all do so. A name stays held if its policy forbids the own pods.
 func (w *Writer) giveBackIfLast(ctx context.Context) {
 	services, _ := w.objects.services.List(labels.Everything()) // a lister over a cache never fails
 	if !slices.ContainsFunc(services, func(s *corev1.Service) bool {
@@ -176,7 +177,12 @@ func (w *Writer) giveBackIfLast(ctx context.Context) {
 	}) {
 		return
 	}
-	if err := keptname.GiveBack(ctx, w.cfg.Kube.Core, true); err != nil {
+	cond := w.cfg.Catalog.Conditions()
+	stays := func(n keptname.Name) bool {
+		policy, _ := cond.Policy(catalog.ServiceName{Namespace: n.Service.Namespace, Name: n.Service.Name})
+		return keptname.IsHeld(n.Service) && policy.ForbidsOwnPods(cond.Region)
+	}
+	if err := keptname.GiveBack(ctx, w.cfg.Kube.Core, true, stays); err != nil {
 		w.cfg.Logger.Error("the cluster's last replica could not give its kept names back; run federator names release --context CLUSTER", "err", err)
 	}
 }

@@ -100,6 +100,21 @@ func TestHeldNameYieldsUntilTheCallsMayReturn(t *testing.T) {
 	s.expectHeld(t, true)
 }
 
+// A server-side apply removes the key. Calls to forbidden pods must end again, and the export must say that they can happen.
+func TestHeldNameDoesNotYieldToForbiddenPods(t *testing.T) {
+	s := newHeldName(t)
+	s.evacuate(catalog.Scope{})
+	s.in.Conditions.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: {FailoverRegions: []string{"us-east"}}}
+	s.settleSlowly(t)
+	s.applyKept(Write{Verb: RemoveKey, Object: s.in.kept.service})
+	s.settleSlowly(t)
+	if c := findCondition(t, s.in.Facts.Export.Status.Conditions, keptname.Condition); c.Reason != keptname.ReasonForbidden {
+		t.Errorf("got %v", c)
+	}
+	s.expectHeld(t, true)
+	s.expectKept(t, map[string]int{"east-1": 4})
+}
+
 func TestNameIsHeldOnlyIfItsOwnPodsLoseCalls(t *testing.T) {
 	for name, c := range map[string]struct {
 		scope catalog.Scope

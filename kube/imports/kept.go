@@ -176,6 +176,10 @@ func (p *planner) noteOverflow() {
 func (in *Input) keptCondition() metav1.Condition {
 	k := &in.kept
 	switch {
+	case k.Form != "" && in.forbidsOwnPods():
+		return condition(keptname.Condition, false, keptname.ReasonForbidden, "the Service's ResolutionPolicy forbids its own pods, but "+
+			"Kubernetes sends calls to them whenever the Service has its own selector; let the callers use the clusterset name and remove "+
+			"the annotation "+keptname.Annotation+", or keep the name of a Service without a selector")
 	case k.Form == "" || k.Form == catalog.KeptYielded:
 		return condition(keptname.Condition, false, k.Reason, k.Message)
 	case in.Verdict.Refused != "":
@@ -190,6 +194,12 @@ func (in *Input) keptCondition() metav1.Condition {
 	return condition(keptname.Condition, true, k.Reason, k.Message)
 }
 
+// forbidsOwnPods reports whether the kept name is that of a Service with a selector, whose pods its policy forbids.
+func (in *Input) forbidsOwnPods() bool {
+	policy, _ := in.Conditions.Policy(in.Name)
+	return keptname.SelectsPods(in.kept.service) && policy.ForbidsOwnPods(in.Region)
+}
+
 // whyNoFailover returns why some port of the name has nowhere to go, or "". It ignores health, because a standby may be scaled to zero.
 func (in *Input) whyNoFailover() string {
 	policy, _ := in.Conditions.Policy(in.Name)
@@ -202,7 +212,7 @@ func (in *Input) whyNoFailover() string {
 		}
 		switch {
 		case b.Set.Cluster == in.Cluster && !slices.ContainsFunc(b.Set.Endpoints, func(e catalog.Endpoint) bool { return e.Origin != "" }):
-		case b.Region != in.Region && policy.FailoverRegions != nil && !slices.Contains(policy.FailoverRegions, b.Region):
+		case b.Region != in.Region && !policy.Allows(b.Region):
 			why = "the failoverRegions of its policy exclude " + b.Region
 		case len(obstacles) > 0:
 			why = obstacles[0].text

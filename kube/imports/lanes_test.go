@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 var udp = catalog.Port{Name: "dns", Protocol: catalog.UDP, Number: 53}
@@ -218,7 +219,7 @@ func TestSplitListsTheLanesOfEachVersion(t *testing.T) {
 // us-west is evacuated. TCP moves to the other network, but UDP stays, because gateways do not carry it.
 func TestUDPFailsOverOnlyWithinTheNetwork(t *testing.T) {
 	n := newNetworked(t, withPorts(backend("west-1@us-west/a", healthy(2)), http, udp), withPorts(remotePods(3), http, udp))
-	n.in.Conditions.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west"}}
+	n.in.Service.Evacuations = testcatalog.Evacuations("us-west")
 	n.expectTargets(t, "http", targetCounts{{Service: "checkout", Cluster: "east-1", Port: 80}: 3})
 	n.expectTargets(t, "dns", targetCounts{{Local: true}: 2})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/catalog/policy/maintenance"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/proxyrules"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 // readsPods gives the replica its cluster's export, as if from the API server.
@@ -207,9 +208,9 @@ func TestNoWriteOfAFailoverLeavesTheImportEmpty(t *testing.T) {
 		}
 		s.settle(t)
 	}
-	for _, evacuations := range []map[string]catalog.Evacuation{nil, {"us-west": {Region: "us-west"}}, {"us-east": {Region: "us-east"}}} {
+	for _, evacuations := range [][]string{nil, {"us-west"}, {"us-east"}} {
 		s.setExports(t, west("hh"), east)
-		s.in.Conditions.Evacuations = evacuations
+		s.in.Service.Evacuations = testcatalog.Evacuations(evacuations...)
 		for _, w := range Make(s.in).Writes {
 			s.apply(t, w)
 			if len(s.readyEndpoints()) == 0 {
@@ -227,7 +228,7 @@ func TestWriterThatIsBehindKeepsWorkingEndpointsThatItCannotReplace(t *testing.T
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(5)
 	s.in.Knowledge.Regions["us-east"] = catalog.Version{Epoch: 1, Seq: 4}
-	s.in.Conditions.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west"}}
+	s.in.Service.Evacuations = testcatalog.Evacuations("us-west")
 	if p := s.settle(t); p.Behind != "east-1" || len(s.readyEndpoints()) != 2 {
 		t.Errorf("expected to wait for east-1 with the local pods, found %q and %v", p.Behind, s.readyEndpoints())
 	}

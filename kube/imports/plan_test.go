@@ -13,6 +13,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 // kube-proxy has no weights, so each cluster's share of the traffic is expressed by how many of its endpoints are in the
@@ -29,6 +30,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 	for name, tt := range map[string]struct {
 		backends  []catalog.Backend
 		condition func(*catalog.Conditions)
+		evacuated []string
 		want      map[string]int
 	}{
 		"the local region first": {
@@ -70,12 +72,9 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 			want:     map[string]int{"west-1": 2, "east-1": 2},
 		},
 		"an evacuated region is left out": {
-			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2))},
-			condition: func(c *catalog.Conditions) {
-				// Every evacuation in the conditions is in effect, whatever its Duration.
-				c.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west", Started: start, Duration: 1}}
-			},
-			want: map[string]int{"east-1": 2},
+			backends:  []catalog.Backend{backend("west-1@us-west/a", healthy(2)), backend("east-1@us-east/a", healthy(2))},
+			evacuated: []string{"us-west"},
+			want:      map[string]int{"east-1": 2},
 		},
 		"a drill drains 40 % of the local region": {
 			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(10)), backend("east-1@us-east/a", healthy(10))},
@@ -108,6 +107,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 		},
 	} {
 		s := newImportingCluster(t, tt.backends...)
+		s.in.Service.Evacuations = testcatalog.Evacuations(tt.evacuated...)
 		if tt.condition != nil {
 			tt.condition(s.in.Conditions)
 		}

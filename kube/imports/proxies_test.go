@@ -17,6 +17,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/proxyrules"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 // misread returns an error if a proxy uses a backend that kube-proxy does not, or has none although kube-proxy has a ready one.
@@ -55,7 +56,7 @@ func TestEveryProxyFollowsAFailoverToAnotherNetwork(t *testing.T) {
 			n.setExports(t, backend("west-1@us-west/a", unhealthy(2)), remotePods(4))
 		},
 		"the region is evacuated": func(n *networked) {
-			n.in.Conditions.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west"}}
+			n.in.Service.Evacuations = testcatalog.Evacuations("us-west")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -98,10 +99,11 @@ func TestProxiesUseOnlyTheBackendsThatAreMeant(t *testing.T) {
 			rules = append(rules, proxyrules.OVN11())
 		}
 		for range 3 {
-			n.in.Conditions.Evacuations, n.in.Conditions.Policies = nil, nil
+			n.evacuate(catalog.Scope{})
+			n.in.Conditions.Policies = nil
 			switch rapid.IntRange(0, 2).Draw(rt, "policy") {
 			case 1:
-				n.in.Conditions.Evacuations = map[string]catalog.Evacuation{"us-west": {Region: "us-west"}}
+				n.evacuate(catalog.Scope{Region: "us-west"})
 			case 2:
 				n.setRegionWeights(map[string]uint32{"us-west": rapid.Uint32Range(1, 9).Draw(rt, "weight"), "us-east": 5})
 			}

@@ -206,14 +206,14 @@ func (c *chooser) parts() []part {
 
 // endpointKind tells apart the endpoints of one locality that have different shares.
 type endpointKind struct {
-	drilled, degraded bool
-	evacuating        uint32 // the part of its traffic that a partial evacuation moves, in parts per million
+	degraded bool
+	leaving  uint32 // the part of its traffic that a partial exclusion moves, in parts per million
 }
 
 func kindOf(loc *locality.Locality, e *locality.Endpoint) endpointKind {
 	// A locality that serves from all endpoints, whatever their health, does not treat degraded ones differently.
 	degraded := e.Health == catalog.Degraded && loc.Serving&locality.ServeAll == 0
-	return endpointKind{drilled: e.Drilled, degraded: degraded, evacuating: e.Evacuating}
+	return endpointKind{degraded: degraded, leaving: e.Leaving}
 }
 
 // initBins fills in one bin for each part. It scales the shares to a sum of unit, because localities without an endpoint of

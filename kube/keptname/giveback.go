@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -68,10 +69,14 @@ func RemoveKeys(ctx context.Context, core kubernetes.Interface, names []Name) (e
 
 // GiveBack leaves all names to Kubernetes, for the time in which no replica follows them. It removes their keys. Once Kubernetes
 // lists their pods again, it deletes what federator has added, because those addresses would pass to other pods later.
-// With keepNeeded, a name without ready pods keeps the added endpoints. ctx must limit the wait.
-func GiveBack(ctx context.Context, core kubernetes.Interface, keepNeeded bool) error {
+// With keepNeeded, a name without ready pods keeps the added endpoints. The names for which stays is true are left as they
+// are, and stays may be nil. ctx must limit the wait.
+func GiveBack(ctx context.Context, core kubernetes.Interface, keepNeeded bool, stays func(Name) bool) error {
 	for {
 		names, err := List(ctx, core, "")
+		if stays != nil {
+			names = slices.DeleteFunc(names, stays)
+		}
 		err = errors.Join(err, RemoveKeys(ctx, core, names))
 		waiting := ""
 		for _, n := range names {

@@ -37,6 +37,7 @@ const (
 	ReasonUnsupported = "UnsupportedService"
 	ReasonKeyRemoved  = "KeyRemoved"
 	ReasonNoFailover  = "NoFailover"
+	ReasonForbidden   = "OwnPodsForbidden"
 )
 
 // Decision says what happens to the name of one Service. It is zero if the export does not ask to keep the name.

@@ -114,9 +114,6 @@ func (o *Orders) ofZone(s *catalog.Service, zone string) (order lease.Order) {
 			order.SendsAllBackAfter = max(order.SendsAllBackAfter, time.Duration(allAfter))
 		}
 	}
-	for region, e := range o.cond.Evacuations {
-		follow(catalog.Scope{Region: region}, locality.Evacuated, "", locality.Unit, e.CloseConnections, catalog.PhaseHold, e.CloseAllAfter)
-	}
 	for _, e := range s.Evacuations {
 		follow(e.Scope, locality.Evacuated, e.Object.Name, e.Share, e.CloseConnections, e.Phase, e.CloseAllAfter)
 	}
@@ -143,6 +140,5 @@ func take(order *lease.Order, share uint32, closes bool, allAfter catalog.Durati
 
 // IsAnythingWithdrawn reports whether an evacuation, a drill or maintenance is in effect. Otherwise orders follow only from policies.
 func IsAnythingWithdrawn(c *catalog.Catalog) bool {
-	cond := c.Conditions()
-	return len(cond.Evacuations)+len(cond.Drills)+len(c.ScopedEvacuations())+len(c.Maintenance()) > 0
+	return len(c.Conditions().Drills)+len(c.ScopedEvacuations())+len(c.Maintenance()) > 0
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 func TestOnlyALossAllowsAReset(t *testing.T) {
@@ -23,11 +24,12 @@ func TestOnlyALossAllowsAReset(t *testing.T) {
 		conditions       catalog.Conditions
 		hasFailed, stale bool
 		isAlone          bool
+		evacuated        []string
 		want             State
 	}{
 		{name: "healthy", want: Serving},
 		{name: "a failed check", hasFailed: true, want: Left},
-		{name: "evacuated", conditions: catalog.Conditions{Evacuations: map[string]catalog.Evacuation{"east": {}}}, want: Serving},
+		{name: "evacuated", evacuated: []string{"east"}, want: Serving},
 		{name: "only the replicas are lost", conditions: catalog.Conditions{Reach: map[string]catalog.Reach{"east": catalog.ControlPlaneLost}},
 			stale: true, want: Serving},
 		{name: "a detour", conditions: catalog.Conditions{Detours: around}, want: Detoured},
@@ -42,6 +44,7 @@ func TestOnlyALossAllowsAReset(t *testing.T) {
 				east.Health[0] = catalog.Unhealthy
 			}
 			s := &catalog.Service{Name: name, Ports: east.Set.Ports, Backends: []catalog.Backend{east}}
+			s.Evacuations = testcatalog.Evacuations(c.evacuated...)
 			if !c.isAlone {
 				s.Backends = append(s.Backends, backend("north", "10.3.0.1"))
 			}

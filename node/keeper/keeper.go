@@ -261,7 +261,7 @@ func (k *Keeper) tellTargets(changed []netip.AddrPort) {
 // updateServers tells each daemon which of its pods to watch, and their orders.
 func (k *Keeper) updateServers() {
 	wanted := k.listServers()
-	isUrgent := len(k.Catalog.Conditions().Drills)+len(k.Catalog.Conditions().Evacuations)+len(k.Catalog.ScopedEvacuations()) > 0
+	isUrgent := len(k.Catalog.Conditions().Drills)+len(k.Catalog.ScopedEvacuations()) > 0
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for name, n := range k.nodes {

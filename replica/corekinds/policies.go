@@ -22,8 +22,18 @@ func applyPolicy(ctx context.Context, s *objectapi.Store, c *objectapi.Change, p
 	if c.Name != catalog.DefaultPolicy {
 		p = p.ForStorage()
 	}
+	if names := newlyAffected(s.Catalog, c.Name, p, failsOpen); len(names) > 0 {
+		found := "the policy forbids pods of " + brief.List(names, 5) + " whose Service keeps its name and has a selector, " +
+			"and Kubernetes sends calls to those pods whenever a deployment restores the selector"
+		if !r.GetForce() {
+			return apierror.Unmet("NEEDS_FORCE", "%s; let the callers use the clusterset name and export the Service with --keep-name=off, "+
+				"or keep the name of a Service without a selector, or pass --force to accept such calls", found)
+		}
+		c.Warnings = append(c.Warnings, found)
+	}
+	isCutOff := func(s *catalog.Service, p catalog.Policy) bool { return policycheck.ExcludedRegions(s, p) != nil }
 	// Whoever writes failoverRegions wants its effect. Whoever inherits it, as when a file of release 0.7 is applied again, may not know.
-	switch cutOff := servicesCutOff(s.Catalog, c.Name, p); {
+	switch cutOff := newlyAffected(s.Catalog, c.Name, p, isCutOff); {
 	case len(cutOff) == 0:
 	case c.Name != catalog.DefaultPolicy && p.FailoverRegions == nil && !r.GetForce():
 		return apierror.Unmet("NEEDS_FORCE", "%s would inherit failoverRegions from the default policy, and runs in none of those regions, "+
@@ -34,8 +44,20 @@ func applyPolicy(ctx context.Context, s *objectapi.Store, c *objectapi.Change, p
 	return objectapi.WriteIfChanged(ctx, s, c.Key(), p)
 }
 
-// servicesCutOff returns the services that a change of a policy leaves without a region that may serve.
-func servicesCutOff(c *catalog.Catalog, name string, next catalog.Policy) (names []string) {
+// failsOpen reports whether the kept name of a service can lead to pods that the policy forbids.
+func failsOpen(s *catalog.Service, p catalog.Policy) bool {
+	for _, b := range s.Backends {
+		for i := range b.Set.Endpoints {
+			if b.IsPod(i) && b.Set.KeptName() != "" && p.ForbidsOwnPods(b.Region) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// newlyAffected returns the services that have a problem with their regions after a change of a policy, and not before.
+func newlyAffected(c *catalog.Catalog, name string, next catalog.Policy, has func(*catalog.Service, catalog.Policy) bool) (names []string) {
 	cond := c.Conditions()
 	defaults := cond.Policies[catalog.DefaultPolicy]
 	var services []*catalog.Service
@@ -50,7 +72,7 @@ func servicesCutOff(c *catalog.Catalog, name string, next catalog.Policy) (names
 	for _, s := range services {
 		current, from := cond.Policy(s.Name)
 		follows := name != catalog.DefaultPolicy || from == "" || cond.RegionLimitOf(from) == catalog.DefaultPolicy
-		if follows && policycheck.ExcludedRegions(s, next) != nil && policycheck.ExcludedRegions(s, current) == nil {
+		if follows && has(s, next) && !has(s, current) {
 			names = append(names, s.Name.String())
 		}
 	}

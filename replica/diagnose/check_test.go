@@ -13,12 +13,14 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/raftprotocol"
+	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/signals/health"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -30,9 +32,8 @@ func healthyView() *View {
 	v := &View{
 		Now: noon, Self: replicaOf("us-west", "us-west-0", "us-west-0"), Started: noon.Add(-time.Hour), DNS: true,
 		About: state.About{Region: "us-west", Epoch: 1, Protocol: 1}, CommonProtocol: 1,
-		Stats: state.Stats{Leader: "us-west-1.diskus-west-1", Version: catalog.Version{Epoch: 1, Seq: 9}},
-		Conditions: &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{}, Policies: map[string]catalog.Policy{},
-			Evacuations: map[string]catalog.Evacuation{}},
+		Stats:                  state.Stats{Leader: "us-west-1.diskus-west-1", Version: catalog.Version{Epoch: 1, Seq: 9}},
+		Conditions:             &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{}, Policies: map[string]catalog.Policy{}},
 		PublishedTrustSequence: 3,
 		Trust:                  identity.List{Sequence: 3, Intermediates: []identity.ListedIntermediate{{Region: "us-west", Epoch: 1}}},
 		LockedSecrets:          map[string]error{},
@@ -712,11 +713,18 @@ func writeCases() []problemCase {
 			}
 		}
 	}
-	evacuate := func(v *View, region string) {
-		e := catalog.Evacuation{Region: region, Started: noon, Duration: catalog.Duration(time.Hour)}
-		v.Conditions.Evacuations[region] = e
-		v.Objects = append(v.Objects, object(catalog.KindEvacuation, region, e))
+	evacuateSince := func(v *View, region string, started time.Time) {
+		e := testcatalog.Evacuations(region)[0]
+		e.Started = started
+		e.Shape.Hold = catalog.Duration(time.Hour)
+		e.Object = object(catalog.KindScopedEvacuation, region, e.ScopedEvacuation)
+		snapshot := snapshotOf[*evacuation.Snapshot](v)
+		snapshot.Scoped = append(snapshot.Scoped, e)
+		for _, s := range v.Services {
+			s.Evacuations = snapshot.Scoped
+		}
 	}
+	evacuate := func(v *View, region string) { evacuateSince(v, region, noon) }
 	return []problemCase{{
 		name: "a policy names an unknown region",
 		setup: func(v *View) {
@@ -801,9 +809,7 @@ func writeCases() []problemCase {
 	}, {
 		name: "an evacuation ends soon",
 		setup: func(v *View) {
-			e := catalog.Evacuation{Region: "eu-central", Started: noon.Add(-55 * time.Minute), Duration: catalog.Duration(time.Hour)}
-			v.Conditions.Evacuations[e.Region] = e
-			v.Objects = append(v.Objects, object(catalog.KindEvacuation, e.Region, e))
+			evacuateSince(v, "eu-central", noon.Add(-55*time.Minute))
 		},
 		want: []finding{
 			{Severity: "warning", Code: "evacuation-ending", Subject: "region eu-central"},

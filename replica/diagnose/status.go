@@ -43,7 +43,9 @@ func (v *View) Status() *pb.StatusResponse {
 		out.AddressProblems = append(out.AddressProblems, p.Found)
 	}
 	for _, r := range v.Regions {
-		out.Regions = append(out.Regions, v.regionStatus(r))
+		region := v.regionStatus(r)
+		region.Evacuated = slices.ContainsFunc(out.Evacuations, func(e *pb.EvacuationInfo) bool { return e.GetRegion() == r.Name })
+		out.Regions = append(out.Regions, region)
 		out.Endpoints += uint32(r.endpoints)
 	}
 	for _, c := range v.Clusters {
@@ -139,7 +141,6 @@ func (v *View) regionStatus(r *RegionView) *pb.RegionStatus {
 	} else if !r.Own && r.Reach == catalog.Reachable && (v.Conditions.Isolated || r.hasNoData() && r.lastContact.IsZero()) {
 		out.Reach = catalog.Silent.String() // failure detection has no result either for a region whose replicas are unknown
 	}
-	_, out.Evacuated = v.Conditions.Evacuations[r.Name]
 	if t := v.Conditions.Topology; t != nil {
 		out.Network = t.Networks[r.Name]
 	}

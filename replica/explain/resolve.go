@@ -295,10 +295,8 @@ func resolvedLocality(p *locality.Priority, l *locality.Locality, distances map[
 	if l.Admitted < locality.Unit {
 		reason += fmt.Sprintf(", returning: %d %% of its capacity is in use", l.Admitted/(locality.Unit/100))
 	}
-	if l.Drilled > 0 && l.Serving&locality.ServeUndrilled != 0 {
-		reason += fmt.Sprintf(", %d drilled", l.Drilled)
-	} else if l.Drilled > 0 {
-		reason += ", drilled"
+	if slices.ContainsFunc(l.Endpoints, func(e locality.Endpoint) bool { return e.Leaving > 0 }) {
+		reason += ", partly moved away"
 	}
 	out := &pb.ResolvedLocality{
 		Region: l.Region, Zone: l.Zone, Weight: l.Configured, ShareBp: l.Weight / (locality.Unit / 10_000),
@@ -329,8 +327,6 @@ func resolvedEndpoint(p *locality.Priority, l *locality.Locality, e *locality.En
 	switch {
 	case out.Serves && p.Panic && e.Health != catalog.Healthy && e.Health != catalog.Degraded:
 		out.Reason = "panic"
-	case e.Drilled && l.Serving&locality.ServeUndrilled != 0:
-		out.Reason = "drilled"
 	case e.Uncounted && e.Health != catalog.Draining:
 		out.Reason = "starting or stopping"
 	case e.Weight == 0:

@@ -40,22 +40,13 @@ func TestADrillIsExplained(t *testing.T) {
 		{catalog.Scope{Region: "us-west"}, 25, "d takes 25 % of the traffic of us-west"},
 		{catalog.Scope{Region: "us-west"}, 100, "d takes 100 % of the traffic of us-west; us-west omitted: drill d takes it away"},
 		{catalog.Scope{Region: "us-west", Cluster: "us-west-2"}, 100, "d takes 100 % of the traffic of us-west, cluster us-west-2; " +
-			"10.0.0.9 (10.0.0.9, cluster us-west-2) not used: drill d; us-west, cluster us-west-2 omitted: drill d takes it away; drilled: 10.0.0.9"},
+			"us-west, cluster us-west-2 omitted: drill d takes it away"},
 	} {
 		cond := &catalog.Conditions{Region: "us-west", Drills: []catalog.DrillInForce{{ID: "d", Scope: tt.scope, Share: tt.percent * 10_000}}}
 		r := resolution(locality.Resolve(locality.Input{Service: s, Conditions: cond}), cond)
 		got := []string{r.GetDrill()}
 		for _, o := range r.GetOmissions() {
 			got = append(got, o.GetReason())
-		}
-		for _, p := range r.GetPriorities() {
-			for _, l := range p.GetLocalities() {
-				for _, e := range l.GetEndpoints() {
-					if e.GetReason() == "drilled" && !e.GetServes() {
-						got = append(got, "drilled: "+e.GetAddress())
-					}
-				}
-			}
 		}
 		if strings.Join(got, "; ") != tt.want {
 			t.Errorf("expected %q, found %q", tt.want, strings.Join(got, "; "))

@@ -17,17 +17,22 @@ import (
 
 // snapshot is the federation state whose changes become Kubernetes Events: drills, evacuations and unreachable regions.
 type snapshot struct {
-	drills      map[string]catalog.Drill // the running drills, by ID
-	evacuations map[string]catalog.Evacuation
-	regions     map[string]catalog.Reach // all known regions
-	lost        map[string]catalog.Reach // the unreachable regions whose endpoints have been probed
+	drills      map[string]catalog.Drill            // the running drills, by ID
+	evacuations map[string]catalog.ScopedEvacuation // those of operators, by scope
+	regions     map[string]catalog.Reach            // all known regions
+	lost        map[string]catalog.Reach            // the unreachable regions whose endpoints have been probed
 	isolated    bool
-	hasScoped   bool // addScoped has added an evacuation
 }
 
 // snapshotOf builds a snapshot. It omits a region with the status silent, because its endpoints have not been probed yet.
-func snapshotOf(cond *catalog.Conditions, drills []catalog.DrillView) snapshot {
-	s := snapshot{drills: map[string]catalog.Drill{}, evacuations: cond.Evacuations, regions: cond.Reach, lost: map[string]catalog.Reach{}, isolated: cond.Isolated}
+func snapshotOf(cond *catalog.Conditions, drills []catalog.DrillView, evacuations []*catalog.ActiveEvacuation) snapshot {
+	s := snapshot{drills: map[string]catalog.Drill{}, regions: cond.Reach, lost: map[string]catalog.Reach{}, isolated: cond.Isolated}
+	s.evacuations = map[string]catalog.ScopedEvacuation{}
+	for _, e := range evacuations {
+		if !e.FromCluster() {
+			s.evacuations[e.Scope.String()] = e.ScopedEvacuation
+		}
+	}
 	for _, v := range drills {
 		if v.State == catalog.DrillRunning {
 			s.drills[v.ID] = v.Drill
@@ -39,19 +44,6 @@ func snapshotOf(cond *catalog.Conditions, drills []catalog.DrillView) snapshot {
 		}
 	}
 	return s
-}
-
-// addScoped adds the evacuations that operators have limited to a scope, rather than a whole region.
-func (s *snapshot) addScoped(active []*catalog.ActiveEvacuation) {
-	s.evacuations = maps.Clone(s.evacuations)
-	for _, e := range active {
-		if !e.FromCluster() {
-			// Target is in millionths.
-			reason := fmt.Sprintf("%s; it moves %g %% of the traffic", cmp.Or(e.Reason, "no reason given"), float64(e.Target)/10_000)
-			s.evacuations[e.Scope.String()] = catalog.Evacuation{Duration: catalog.Duration(e.Shape.Length()), Reason: reason}
-			s.hasScoped = true
-		}
-	}
 }
 
 // noticesOf returns the notices for the changes between two snapshots. findDrill looks up the outcome of a drill.
@@ -84,12 +76,13 @@ func drillNotices(old, current map[string]catalog.Drill, findDrill func(id strin
 	return out
 }
 
-func evacuationNotices(old, current map[string]catalog.Evacuation) (out []kubeimports.Notice) {
+func evacuationNotices(old, current map[string]catalog.ScopedEvacuation) (out []kubeimports.Notice) {
 	for _, region := range slices.Sorted(maps.Keys(current)) {
 		if _, already := old[region]; !already {
 			e := current[region]
 			out = append(out, kubeimports.Notice{Warning: true, Reason: "RegionEvacuated", Message: fmt.Sprintf(
-				"region %s is evacuated for %s: %s", region, time.Duration(e.Duration), cmp.Or(e.Reason, "no reason given"))})
+				"region %s is evacuated for %s: %s; it moves %g %% of the traffic",
+				region, e.Shape.Length(), cmp.Or(e.Reason, "no reason given"), float64(e.Target)/10_000)}) // Target is in millionths
 		}
 	}
 	for _, region := range slices.Sorted(maps.Keys(old)) {
@@ -137,15 +130,14 @@ func (k *Cluster) notify(ctx context.Context) error {
 			return nil
 		case <-watch.Changed():
 		}
-		// The expiry of a scoped evacuation shows only as a change of services, so skip no change while one is active.
+		// The expiry of an evacuation shows only as a change of services, so skip no change while one is active.
 		changes := watch.Take()
-		scopedMayHaveEnded := previous != nil && previous.hasScoped
-		if !changes.All && !changes.Conditions && !scopedMayHaveEnded {
+		mayHaveEnded := previous != nil && len(previous.evacuations) > 0
+		if !changes.All && !changes.Conditions && !mayHaveEnded {
 			continue
 		}
 		drills := k.Catalog.Drills()
-		current := snapshotOf(k.Catalog.Conditions(), drills)
-		current.addScoped(k.Catalog.ScopedEvacuations())
+		current := snapshotOf(k.Catalog.Conditions(), drills, k.Catalog.ScopedEvacuations())
 		if previous != nil {
 			for _, n := range noticesOf(*previous, current, func(id string) (catalog.Drill, bool) { return drillOf(drills, id) }) {
 				select {

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 // Each case gives the state of the federation before and after a change, and the Kubernetes Events (notices) that must result.
@@ -23,15 +24,15 @@ func TestNoticesOf(t *testing.T) {
 		Warning bool
 	}
 	type input struct {
-		cond   catalog.Conditions
-		drills []catalog.DrillView
+		cond        catalog.Conditions
+		drills      []catalog.DrillView
+		evacuations []*catalog.ActiveEvacuation
 	}
 	reach := func(r catalog.Reach) catalog.Conditions {
 		return catalog.Conditions{Reach: map[string]catalog.Reach{"us": catalog.Reachable, "eu": r}}
 	}
-	evacuated := catalog.Conditions{
-		Evacuations: map[string]catalog.Evacuation{"eu": {Region: "eu", Duration: catalog.Duration(time.Hour), Reason: "flood"}},
-	}
+	evacuated := testcatalog.Evacuations("eu")
+	evacuated[0].Reason = "flood"
 	const noOutcome = ""
 	running := input{drills: []catalog.DrillView{drill("d1", checkout, catalog.DrillRunning, noOutcome)}}
 	for name, c := range map[string]struct {
@@ -72,12 +73,12 @@ func TestNoticesOf(t *testing.T) {
 			inMessage: "eu",
 		},
 		"an evacuation": {
-			now:       input{cond: evacuated},
+			now:       input{evacuations: evacuated},
 			want:      []notice{{Reason: "RegionEvacuated", Warning: true}},
 			inMessage: "flood",
 		},
 		"an evacuation ends": {
-			old:       input{cond: evacuated},
+			old:       input{evacuations: evacuated},
 			want:      []notice{{Reason: "EvacuationEnded"}},
 			inMessage: "eu",
 		},
@@ -121,7 +122,7 @@ func TestNoticesOf(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			found := noticesOf(snapshotOf(&c.old.cond, c.old.drills), snapshotOf(&c.now.cond, c.now.drills),
+			found := noticesOf(snapshotOf(&c.old.cond, c.old.drills, c.old.evacuations), snapshotOf(&c.now.cond, c.now.drills, c.now.evacuations),
 				func(id string) (catalog.Drill, bool) { return drillOf(c.now.drills, id) })
 			var got []notice
 			for _, n := range found {

@@ -3,10 +3,13 @@ package operator
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kinds"
+	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -24,5 +27,32 @@ func TestApplySaysWhenAPolicyLeavesAServiceNoRegion(t *testing.T) {
 	expectRefusal(t, err, codes.FailedPrecondition, "NEEDS_FORCE")
 	if stored := must.Get(f.getObject(kinds.KindResolutionPolicy, "shop/checkout")); string(stored.GetSpec()) != independent {
 		t.Errorf("expected the earlier policy, found %s", stored.GetSpec())
+	}
+}
+
+// Kubernetes routes a Service with a selector to its own pods, so its kept name cannot obey a policy that forbids them.
+func TestApplyRefusesAPolicyThatAKeptNameCannotObey(t *testing.T) {
+	for name, tt := range map[string]struct {
+		kept      catalog.KeptName
+		pods      []string
+		isRefused bool
+	}{
+		"the full form":        {catalog.KeptFull, []string{"10.2.0.1"}, true},
+		"the form overflow":    {catalog.KeptOverflow, []string{"10.2.0.1"}, true},
+		"no selector":          {catalog.KeptFull, nil, false},
+		"the name is not kept": {"", []string{"10.2.0.1"}, false},
+	} {
+		f := newFixture(t)
+		f.apply(checkoutDocument)
+		set := endpointSet("eu-1", "kube", "checkout", tt.pods...)
+		set.Properties = &catalog.Properties{KeptName: tt.kept}
+		records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "eu-1"}}, {Set: &set}}
+		snapshot := catalog.Snapshot{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: records}
+		must.OK(t, f.server.Catalog.Reset(snapshot, time.Now()))
+		for _, policy := range []string{"shop/checkout", "default"} {
+			if _, err := f.applyPolicy(policy, `{"failoverRegions":["us-west"]}`); (rpc.Reason(err) == "NEEDS_FORCE") != tt.isRefused {
+				t.Errorf("%s: policy %s got %v, want a refusal: %t", name, policy, err, tt.isRefused)
+			}
+		}
 	}
 }

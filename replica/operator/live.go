@@ -17,9 +17,6 @@ import (
 func (s *Server) BriefStatus(services []*catalog.Service) *pb.StatusResponse {
 	evacuations := &evacuation.Snapshot{Scoped: s.Catalog.ScopedEvacuations()}
 	v := s.briefSnapshot(services, &issuer.Snapshot{Renewal: s.Facts.Renewal()}, evacuations, &drillrun.Snapshot{Drills: s.Catalog.Drills()})
-	if len(v.Conditions.Evacuations) > 0 {
-		v.Objects = s.Catalog.Objects()
-	}
 	// Counting is expensive, and is needed only for the note that says how many endpoints of an unreachable region answer.
 	if slices.ContainsFunc(v.Regions, func(r *diagnose.RegionView) bool { return r.Reach != catalog.Reachable }) {
 		v.CountServices()

@@ -31,7 +31,7 @@ func TestListAudit(t *testing.T) {
 		t.Fatalf("expected two entries, found %v", r)
 	}
 	last, first := r.GetEntries()[0], r.GetEntries()[1]
-	if last.GetAction() != "put-object" || last.GetSubject() != "evacuation/us-west" {
+	if last.GetAction() != "put-object" || last.GetSubject() != "scoped-evacuation/us-west" {
 		t.Errorf("expected the evacuation, found %v", last)
 	}
 	if got := last.GetActor(); got != "uid:0@a" {

@@ -126,7 +126,7 @@ func ExcludedRegions(s *catalog.Service, policy catalog.Policy) (regions []strin
 	for _, b := range locality.AllBackends(s) {
 		switch {
 		case b.Set == nil || len(b.Set.Endpoints) == 0:
-		case len(policy.FailoverRegions) == 0 || slices.Contains(policy.FailoverRegions, b.Region):
+		case policy.Allows(b.Region):
 			return nil
 		default:
 			regions = append(regions, b.Region)

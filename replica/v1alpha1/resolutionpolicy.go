@@ -98,7 +98,7 @@ type ResolutionPolicySpec struct {
 	// FailoverRegions are the only regions that may ever get traffic. The default is all regions.
 	// +optional
 	FailoverRegions Labels `json:"failoverRegions,omitempty"`
-	// Ramp is how long recovered endpoints take to get their full share, from 0s to 10m. The default is 10s.
+	// Ramp is how long recovered endpoints take to get their full share, from 0s to 10m. The default is 10s, or 0s with fixedOrder.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="duration(self) <= duration('10m')",message="expected 0s to 10m"
 	Ramp *Duration `json:"ramp,omitempty"`

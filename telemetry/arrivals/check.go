@@ -38,7 +38,7 @@ func (s *Snapshot) Investigate(ctx context.Context, _ map[health.Destination]hea
 }
 
 func mayHaveWithdrawn(c *catalog.Catalog, region string) bool {
-	if cond := c.Conditions(); len(cond.Evacuations)+len(cond.Drills)+len(c.ScopedEvacuations())+len(c.Maintenance()) > 0 {
+	if len(c.Conditions().Drills)+len(c.ScopedEvacuations())+len(c.Maintenance()) > 0 {
 		return true
 	}
 	fails := func(b catalog.Backend) bool {

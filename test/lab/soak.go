@@ -144,7 +144,7 @@ func Round(n int) Scenario {
 	name := fmt.Sprintf("round %d", n)
 	return Scenario{Name: name, Says: "Faults drawn at random, up to three at once, while an operator follows a runbook.", Bounds: soakBounds(), Do: func(s *Stage) {
 		// The verdict on one of the [conflictingWrites] may come many rounds later, when a region answers again or a leader changes.
-		s.Problems.Expect("write-lost", "evacuation/"+s.opt.Spare)
+		s.Problems.Expect("write-lost", "scoped-evacuation/"+s.opt.Spare)
 		turns := Compose(s.Luck, Roster{s.regions, s.Live(""), s.workers, s.lasting(), s.Live(s.opt.Tight)}, soakRound)
 		for _, t := range turns {
 			s.story.Say("  planned: %s", t)

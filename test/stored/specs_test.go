@@ -60,7 +60,7 @@ func specTypes() map[catalog.ObjectKind]reflect.Type {
 		"drill-requests":       reflect.TypeFor[catalog.DrillRequests](),
 		"drill-samples":        reflect.TypeFor[catalog.DrillSamples](),
 		"egressgrants":         reflect.TypeFor[list[grants.Grant]](),
-		"evacuation":           reflect.TypeFor[catalog.Evacuation](),
+		"evacuation":           reflect.TypeFor[catalog.RegionEvacuation](),
 		"expectedclients":      reflect.TypeFor[list[xdsclients.Client]](),
 		"expiringcertificates": reflect.TypeFor[list[ingresscheck.Expiring]](),
 		"failback-release":     reflect.TypeFor[catalog.FailbackRelease](),

@@ -13,6 +13,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 const trustDomain = "acme.example"
@@ -76,7 +77,7 @@ func TestWhatHasAShareIsPriorityZeroAndBackupsFollow(t *testing.T) {
 			in.Conditions.Drills = []catalog.DrillInForce{{Scope: catalog.Scope{Region: "a"}, Share: 100_000}}
 		}), "P0 a-1 90% 2, P0 b-2 10% 1"},
 		"an evacuated region is no backup": {with(func(in *locality.Input) {
-			in.Conditions.Evacuations = map[string]catalog.Evacuation{"a": {Region: "a"}}
+			in.Service.Evacuations = testcatalog.Evacuations("a")
 		}), "P0 b-2 100% 1"},
 	} {
 		var found []string

@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/test/support/testcatalog"
 )
 
 func versionName(n int) traffic.Name {
@@ -97,7 +98,7 @@ func TestTheSharesTogetherEqualTheResolution(t *testing.T) {
 			withSplit(in, cluster, weights.Draw(t, "weights"), endpoints...)
 		}
 		if rapid.Bool().Draw(t, "evacuated") {
-			in.Conditions.Evacuations = map[string]catalog.Evacuation{"a": {}}
+			in.Service.Evacuations = testcatalog.Evacuations("a")
 		}
 		s, off := newService(in, "", trustDomain, time.Time{}), map[string]float64{}
 		trafficOf(s.ListEndpoints("checkout.shop:80", in, trustDomain), -1, off)

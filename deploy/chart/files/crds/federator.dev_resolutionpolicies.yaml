@@ -244,7 +244,7 @@ spec:
                 type: integer
               ramp:
                 description: Ramp is how long recovered endpoints take to get their
-                  full share, from 0s to 10m. The default is 10s.
+                  full share, from 0s to 10m. The default is 10s, or 0s with fixedOrder.
                 maxLength: 16
                 pattern: ^([0-9]{1,5}(h|m|s|ms))+$
                 type: string
