@@ -278,7 +278,7 @@ func (f *sizedFederation) runAnalyses() (check, whatIf time.Duration) {
 	check = processCPU() - began
 	for _, p := range problems {
 		if p.GetCode() != "few-replicas" {
-			f.t.Errorf("check reports %s for %s: %s", code, p.GetSubject(), p.GetFound())
+			f.t.Errorf("check reports %s for %s: %s", p.GetCode(), p.GetSubject(), p.GetFound())
 		}
 	}
 	world := whatif.World{Services: n.catalog.Services(), Conditions: n.catalog.Conditions()}
