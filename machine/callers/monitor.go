@@ -211,6 +211,7 @@ func (w *watched) stopWatching() {
 }
 
 func (m *Monitor) readEndings(ctx context.Context, w *watched, endings *sockets.Endings) {
+	var previous time.Time
 	for ctx.Err() == nil {
 		ended, lost, err := endings.Next(endingsBatch)
 		now := time.Now()
@@ -224,7 +225,10 @@ func (m *Monitor) readEndings(ctx context.Context, w *watched, endings *sockets.
 			w.lost = now
 		}
 		m.mu.Unlock()
-		wait.For(ctx, endingsPause)
+		if now.Sub(previous) < time.Second { // after a lone probe, the timer would only wake the process a second time
+			wait.For(ctx, endingsPause)
+		}
+		previous = now
 	}
 }
 

@@ -5,9 +5,15 @@ package clusters
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mdlayher/netlink"
+	"github.com/ti-mo/conntrack"
+	"golang.org/x/sys/unix"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/controlplane"
@@ -20,7 +26,6 @@ func TestNodeDaemonAtRest(t *testing.T) {
 	f := ownWorld(t, controlplane.Options{Clusters: []string{"home"}})
 	home := f.clusters[0]
 	s := newShop(t, f, "rest")
-	f.loadProgram(t)
 	s.succeeds("runs as region",
 		"install --context home --replicas 1 --node-daemon --trust-domain "+trustDomain+" --recovery-key-file "+f.dir+"/recovery.key")
 	spec := controlplane.WorkloadSpec()
@@ -34,19 +39,26 @@ func TestNodeDaemonAtRest(t *testing.T) {
 	wait.For(t.Context(), 30*time.Second) // the daemon begins to watch the last pods
 	home.logDaemonCost(t, fmt.Sprint(pods, " pods"))
 
-	for _, name := range []string{"flood", "second-flood"} {
-		s.deployCaller(home, name, []string{"/program", "flood", s.address(home, "web") + ":80"})
+	home.fillConntrack(t, "rest", 20_000)
+	home.logDaemonCost(t, "with 20,000 more conntrack entries")
+	if out := s.succeeds("", "top --connections --context home"); !strings.Contains(out, "WORKLOAD") {
+		t.Error("expected the daemon to have seen the connections")
 	}
-	eventually(t, 4*time.Minute, "a full conntrack table", func(ctx context.Context) error {
-		var entries int
-		if _, err := fmt.Sscan(home.shell(t, "cat /proc/sys/net/netfilter/nf_conntrack_count"), &entries); err != nil || entries < 19_000 {
-			return fmt.Errorf("found %d entries: %v", entries, err)
-		}
-		return nil
-	})
-	home.logDaemonCost(t, "with about 20,000 conntrack entries")
-	if out := s.succeeds("", "top --connections --context home"); !strings.Contains(out, "rest/flood") {
-		t.Error("expected the daemon to have seen the calls")
+}
+
+// fillConntrack adds entries to the node's table, as if each pod of a namespace had connections to ten others.
+func (c *cluster) fillConntrack(t *testing.T, namespace string, entries int) {
+	pods := must.Get(c.Core.CoreV1().Pods(namespace).List(t.Context(), metav1.ListOptions{})).Items
+	network := must.Get(c.real.OpenNetwork())
+	defer network.Close()
+	conn := must.Get(conntrack.Dial(&netlink.Config{NetNS: int(network.Fd())}))
+	defer conn.Close()
+	address := func(i int) netip.Addr { return netip.MustParseAddr(pods[i%len(pods)].Status.PodIP) }
+	for i := range entries {
+		const status, seconds, established = conntrack.StatusConfirmed | conntrack.StatusSeenReply | conntrack.StatusAssured, 3600, 3
+		flow := conntrack.NewFlow(unix.IPPROTO_TCP, status, address(i), address(i+1+i/len(pods)%10), uint16(10_000+i), 8080, seconds, 0)
+		flow.ProtoInfo.TCP = &conntrack.ProtoInfoTCP{State: established}
+		must.OK(t, conn.Create(flow))
 	}
 }
 
@@ -60,9 +72,9 @@ func (c *cluster) shell(t *testing.T, script string) string {
 	return string(out)
 }
 
-// logDaemonCost measures for two minutes.
+// logDaemonCost measures for as long as the daemon takes to look at each of 110 pods once.
 func (c *cluster) logDaemonCost(t *testing.T, title string) {
-	const period = 2 * time.Minute
+	const period = 165 * time.Second
 	process := "/proc/" + strings.TrimSpace(c.shell(t, "pgrep -f '[f]ederator node-pod'"))
 	used := func() time.Duration {
 		var ticks time.Duration

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 )
 
 // separationRules returns the nftables rules of a node with [Options.SeparateNetworks]. Packets
@@ -27,10 +28,13 @@ ip saddr %s ip daddr != %[2]s oifname %[3]q masquerade
 `, drops, c.plan.pods, nodeLink)
 }
 
+// OpenNetwork returns the network namespace of the cluster's node.
+func (c *Cluster) OpenNetwork() (*os.File, error) { return c.nodes[0].openNetwork() }
+
 // Dial connects from the cluster's node to an IP address and port. It reaches the cluster's own
 // pods and Services, even with [Options.SamePodCIDR].
 func (c *Cluster) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
-	namespace, err := c.nodes[0].openNetwork()
+	namespace, err := c.OpenNetwork()
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -50,15 +49,4 @@ func answerOf(response *http.Response, err error) (string, error) {
 	}
 	body, err := io.ReadAll(response.Body)
 	return strings.TrimSpace(string(body)), err
-}
-
-// flood keeps about 11,000 entries in its node's conntrack table, where an ended connection stays for two minutes,
-// unless a new one reuses its port.
-func flood(address string) error {
-	for range time.Tick(2 * time.Minute / 13_000) {
-		if conn, err := net.DialTimeout("tcp", address, time.Second); err == nil {
-			conn.Close()
-		}
-	}
-	return nil
 }

@@ -3,7 +3,6 @@
 //	serve [URL]  serves until SIGTERM; then it waits two seconds, fetches URL and prints the result
 //	app VERSION  serves one version of an application; see app
 //	call HOW URL calls URL until it is killed; see call
-//	flood ADDR   opens and closes connections; see flood
 //	get URL      fetches URL once, and fails unless it answers with 200
 //	upload ADDR  writes 12 MiB to /slow, and ends without waiting for an answer
 //	kill NAME    ends the process with that argument, in a pod that shares its process namespace
@@ -64,8 +63,6 @@ func run(args []string) error {
 		return app(args[1])
 	case "call":
 		return call(args[1], args[2])
-	case "flood":
-		return flood(args[1])
 	case "get":
 		return fetch(os.Stdout, args[1])
 	case "upload":
@@ -75,7 +72,7 @@ func run(args []string) error {
 	case "read":
 		return read(args[1])
 	}
-	return fmt.Errorf("expected serve, idle, app, call, flood, get, upload, kill or read, found %q", args[0])
+	return fmt.Errorf("expected serve, idle, app, call, get, upload, kill or read, found %q", args[0])
 }
 
 // fetch makes one attempt on a new connection.
