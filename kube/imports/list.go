@@ -110,6 +110,7 @@ func (c *chooser) choose(in *Input, class portClass, only *onePort) selection {
 	} else {
 		s = c.balanced() // a subset of each locality's endpoints, sized by its share of the traffic
 	}
+	c.keepListed(&s, in, class.service)
 	if !c.splitsTraffic() { // a split gets no zone hints, which would give its backends different shares in each zone
 		addHints(in, class, s.members)
 	}

@@ -207,6 +207,32 @@ func TestUnhealthyEndpointStaysInItsSliceAndIsNotReady(t *testing.T) {
 	}
 }
 
+// Cilium resets the connections of an endpoint that leaves the slices. Only a failure may cause that.
+func TestAnEndpointThatLosesItsTrafficStaysListed(t *testing.T) {
+	drill := func(share uint32) func(*Input) {
+		return func(in *Input) {
+			in.Conditions.Drills = []catalog.DrillInForce{{ID: "d", Scope: catalog.Scope{Region: "us-east"}, Share: share, Begun: start}}
+		}
+	}
+	for name, tt := range map[string]struct {
+		change         func(*Input)
+		ready, unready int
+	}{
+		"a ramp":        {drill(750_000), 1, 5},
+		"a full drill":  {drill(1_000_000), 0, 6},
+		"an evacuation": {func(in *Input) { in.Service.Evacuations = testcatalog.Evacuations("us-east") }, 0, 6},
+		"a lost region": {func(in *Input) { in.Conditions.Reach["us-east"] = catalog.Out }, 0, 0},
+	} {
+		s := newImportingCluster(t, backend("east-1@us-east/a", healthy(6)), backend("eu-1@eu-central/a", healthy(3)))
+		s.settle(t)
+		tt.change(&s.in)
+		s.settle(t)
+		if ready, unready := s.readyPerCluster()["east-1"], len(s.unreadyEndpoints()); ready != tt.ready || unready != tt.unready {
+			t.Errorf("%s: expected %d ready endpoints and %d others, found %d and %d", name, tt.ready, tt.unready, ready, unready)
+		}
+	}
+}
+
 // The urgency of a plan decides which service is written first. Dead is the most urgent: every endpoint in the cluster's current
 // EndpointSlices has failed, although working ones exist elsewhere. Flipped is next, for a new import or the loss of some endpoints.
 // All other changes have the urgency Rest.

@@ -20,7 +20,7 @@ type member struct {
 	// entrance is the port of a local gateway that is listed in place of an endpoint in another network, or nil.
 	entrance *entrance
 	// ready members get traffic. The others are listed because they would get traffic if they
-	// were healthy.
+	// were healthy, or because they have had some.
 	ready bool
 	// hints are the zones whose clients should use the endpoint, or nil.
 	hints []string
@@ -277,6 +277,35 @@ func (c *chooser) addUnready(s *selection, parts []part, bins []bin) {
 			lastResort := len(parts) == 0 && e.Cluster == c.cluster && e.Health == catalog.Draining
 			if len(s.members) < c.limit && (listed || lastResort || (serves && c.score(e) >= lowest)) {
 				s.members = append(s.members, member{Endpoint: e, region: loc.Region, entrance: c.entrances[e]})
+			}
+		}
+	}
+}
+
+// keepListed adds the working endpoints that a ramp, a drill or an evacuation has taken the traffic from, as not ready. Cilium resets the
+// connections of an endpoint that leaves the slices, which is right only if it is lost. A lane cannot stay; see [withoutStrayPorts].
+func (c *chooser) keepListed(s *selection, in *Input, service *catalog.Service) {
+	isMember := make(map[netip.Addr]bool, len(s.members))
+	for i := range s.members {
+		isMember[s.members[i].address()] = true
+	}
+	for i := range service.Backends {
+		b := &service.Backends[i]
+		isLost := slices.ContainsFunc(c.res.Omitted, func(o locality.Omission) bool {
+			return o.Region == b.Region && o.Cause != locality.Drilled && o.Cause != locality.Evacuated
+		})
+		if isLost || in.topology().Remote(b.Region) {
+			continue
+		}
+		for j := range b.Set.Endpoints {
+			address := b.Set.Endpoints[j].Address
+			if _, isListed := c.listed.targets[netip.AddrPortFrom(address, 0)]; !isListed || isMember[address] {
+				continue
+			}
+			e := &locality.Endpoint{Endpoint: &b.Set.Endpoints[j], Cluster: b.Set.Cluster, Health: b.HealthOf(j)}
+			if e.Health.Available() && c.eligible(e) && len(s.members) < c.limit {
+				s.members = append(s.members, member{Endpoint: e, region: b.Region})
+				isMember[address] = true
 			}
 		}
 	}
