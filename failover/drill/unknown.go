@@ -39,7 +39,7 @@ func (p *Plan) Doubt() string {
 		return "some traffic would stay"
 	case p.has(dependency):
 		return "some calls would fail in a real loss"
-	case len(p.Untested) > 0 && p.Kind != catalog.DrillFault: // only the start of a fault drill names what judges it
+	case len(p.Untested) > 0 && p.Kind != catalog.DrillFault: // its start may still name what judges it
 		return "the drill could not pass"
 	case len(p.Unknown) > 0:
 		return "an overload cannot be ruled out"

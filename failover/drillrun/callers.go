@@ -11,7 +11,6 @@ import (
 	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/internal/brief"
-	"github.com/federator/federator/internal/wait"
 )
 
 const (
@@ -56,7 +55,7 @@ func (r *Runner) watchCallers(ctx context.Context, w *callWatch) {
 		return
 	}
 	times := ledger.TimesOf(&d, w.begun)
-	times.Restored = wait.Earliest(times.Restored, w.ended)
+	times.EndAt(w.ended)
 	world := drill.World{Services: w.world.Services, Conditions: w.world.Conditions, Now: time.Now()}
 	if w.callers == nil {
 		world.Graph = w.world.Graph

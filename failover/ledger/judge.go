@@ -45,7 +45,8 @@ func (w *Watch) Obstacles() *Result {
 			r.Add(name, whyUnseen(s, Flaw(s.first.Inside)))
 		}
 		r.Add(name, w.silentNodes(s, func(looked time.Time) bool { return !looked.IsZero() })...)
-		if !s.isTested && !s.has(Client) && !s.has(Pod) {
+		mayGetPods := len(s.callers) == 0 && slices.ContainsFunc(s.first.Inside, func(in Server) bool { return in.IsPod && in.Report != nil })
+		if !s.isTested && !s.has(Client) && !s.has(Pod) && !mayGetPods {
 			r.Add(name, Limit{Code: NoTestRequest})
 		}
 		hold := w.Restored.Sub(w.Shifted)
@@ -119,8 +120,22 @@ func (w *Watch) Result() *Result {
 			r.Add(name, Limit{Code: NoTestRequest})
 		}
 	}
+	if w.isCutShort {
+		r.blameTheEnd()
+	}
 	r.sort()
 	return r
+}
+
+// blameTheEnd replaces the limits that only follow from a hold that was cut short. Their advice would not help.
+func (r *Result) blameTheEnd() {
+	if !slices.ContainsFunc(r.Limits, func(l Limit) bool { return l.Code == ShortHold }) {
+		return
+	}
+	needsTime := func(l Limit) bool {
+		return slices.Contains([]Code{ShortHold, NodeSilent, RegionSilent, ReportEnded, NoResult, Unanswered}, l.Code)
+	}
+	r.Limits = slices.Insert(slices.DeleteFunc(r.Limits, needsTime), 0, Limit{Code: EndedEarly})
 }
 
 // fate judges a caller of the scope. until is the time up to which machines have seen the calls there. arrived has the workloads

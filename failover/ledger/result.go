@@ -97,6 +97,7 @@ const (
 	ZeroLoad       Code = "zero-load"
 	SmallLoad      Code = "small-load"
 	ShortHold      Code = "short-hold"
+	EndedEarly     Code = "ended-early"
 	NoTestRequest  Code = "no-test-request"
 	Unanswered     Code = "unanswered"
 	Stays          Code = "stays"

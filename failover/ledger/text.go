@@ -172,6 +172,8 @@ func (l Limit) Clause() string {
 		return "the load is too small to be found again among that of the other regions and the test requests; drill at a busier time"
 	case ShortHold:
 		return fmt.Sprintf("the hold is too short to see where the traffic went; choose one of at least %s", time.Duration(l.Needs))
+	case EndedEarly:
+		return "the drill ended before it could show where the traffic went"
 	case NoTestRequest:
 		return "no client reports whether its calls succeed, or none that is busy and moves; set testRequest in the ResolutionPolicy"
 	case Unanswered:

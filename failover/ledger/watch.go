@@ -34,6 +34,16 @@ const (
 type Times struct {
 	// Shifted is the end of the ramp, and Restored the beginning of the return.
 	Begun, Shifted, Deadline, Restored time.Time
+	// isCutShort is true if the drill was stopped or aborted before the end of its hold.
+	isCutShort bool
+}
+
+// EndAt takes the time at which the drill has ended, which is zero while it runs.
+func (t *Times) EndAt(ended time.Time) {
+	if !ended.IsZero() && ended.Before(t.Restored) {
+		t.Restored = ended
+		t.isCutShort = true
+	}
 }
 
 // TimesOf returns the times of a drill that began at a time, if it runs to its end.

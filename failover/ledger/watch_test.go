@@ -340,6 +340,24 @@ func TestObstaclesAreKnownFromTheFirstLook(t *testing.T) {
 	}
 }
 
+// A longer hold or a repaired daemon would not have helped a drill that was aborted.
+func TestADrillThatEndsEarlyBlamesNothingElse(t *testing.T) {
+	w := with(machines("west", "east"), node(always), pod("west", longAgo, always, &arrivalspb.Client{Requests: 10})).watch(2)
+	w.EndAt(begun.Add(2 * time.Second))
+	if r := w.Result(); !slices.Equal(codesOf(r), []Code{EndedEarly}) {
+		t.Errorf("found %q", r.Missing("west"))
+	}
+}
+
+// A pod's accepted connection counts as a successful call, so it is too early to ask for a test request.
+func TestWatchedPodsWithoutACallerNeedNoTestRequest(t *testing.T) {
+	w := drill{sources: []source{machines("west", "east"), node(always)}, isUntested: true}.watch(1)
+	w.services[web].first.Inside[0].IsPod = true
+	if r := w.Obstacles(); !slices.Equal(codesOf(r), []Code{NoCallers}) {
+		t.Errorf("found %q", r.Missing("west"))
+	}
+}
+
 func TestTrafficIsZeroOnlyIfASourceSeesAllCallers(t *testing.T) {
 	const plain = "10.3.0.100"
 	both := machines("west", "east")
