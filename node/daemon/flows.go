@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/machine/conntrack"
 )
 
 const (
-	// A connection stays in conntrack for two minutes after its end, so a look each minute misses none. The pause between two looks
-	// is a multiple of their cost, which limits that to 0.3 % of a core at rest, and to 10 % while a drill waits for them.
+	// A connection stays in conntrack for two minutes after its end, so a look every 90 s misses none. The pause between two looks
+	// is a multiple of their cost, which limits that to 0.2 % of a core at rest, and to 10 % while a drill waits for them.
 	minRest      = 10 * time.Second
-	maxRest      = time.Minute
-	restFactor   = 300
+	maxRest      = 90 * time.Second
+	restFactor   = 500
 	minUrgent    = time.Second
 	maxUrgent    = 5 * time.Second
 	urgentFactor = 10
@@ -55,23 +56,14 @@ type flow struct {
 // reportFlows runs until ctx ends.
 func (d *daemon) reportFlows(ctx context.Context) {
 	f := &flows{all: map[flowKey]*flow{}}
-	for {
-		pause := maxRest
-		if isConnected, isUrgent := d.targets.status(); isConnected && d.pods.informer.HasSynced() {
+	if !cache.WaitForCacheSync(ctx.Done(), d.pods.informer.HasSynced) {
+		return
+	}
+	for cost := time.Duration(0); d.targets.awaitLook(ctx, cost); {
+		if isConnected, _ := d.targets.status(); isConnected {
 			began := time.Now()
 			d.report(&nodespb.Report{Flows: d.look(f)})
-			pause = min(max(time.Since(began)*restFactor, minRest), maxRest)
-			if isUrgent {
-				pause = min(max(time.Since(began)*urgentFactor, minUrgent), maxUrgent)
-			}
-		} else if isConnected {
-			pause = minUrgent
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.targets.needsLook:
-		case <-time.After(pause):
+			cost = time.Since(began)
 		}
 	}
 }

@@ -3,8 +3,10 @@ package daemon
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/federator/federator/internal/api/nodespb"
 	"github.com/federator/federator/machine/conntrack"
 )
 
@@ -88,5 +90,31 @@ func TestTooManyFlowsAreAProblem(t *testing.T) {
 	f.note(entries, somePods(), nil, time.Now())
 	if found := f.report(time.Now()); found.Problem == "" || len(found.All) != maxFlows {
 		t.Errorf("expected %d flows and a problem, found %d and %q", maxFlows, len(found.All), found.Problem)
+	}
+}
+
+func TestANewTargetIsLookedAtAsSoonAsThatIsCheap(t *testing.T) {
+	for name, c := range map[string]struct {
+		address    string
+		cost, want time.Duration
+	}{
+		"a known target":  {"10.2.0.1:80", time.Millisecond, minRest},
+		"a new one":       {"10.2.0.2:80", time.Millisecond, minUrgent},
+		"in a full table": {"10.2.0.2:80", time.Second, maxRest},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			targets := newTargets()
+			tell := func(address string) {
+				targets.follow(&nodespb.Instructions{Targets: []*nodespb.Target{{Address: address, State: nodespb.TargetState_TARGET_STATE_SERVING}}})
+			}
+			tell("10.2.0.1:80")
+			<-targets.needsLook
+			<-targets.hasGrown
+			tell(c.address)
+			began := time.Now()
+			if targets.awaitLook(t.Context(), c.cost); time.Since(began) != c.want {
+				t.Errorf("%s: expected a look after %s, found %s", name, c.want, time.Since(began))
+			}
+		})
 	}
 }

@@ -21,7 +21,7 @@ import (
 var codeUnwatched = problem.Clients.Declare("node-unwatched", problem.Warning, "Node daemon does not work",
 	problem.See("installation.md#the-node-daemon"))
 
-// silentAfter is the age from which a report is not recent. A daemon at rest reports at least once a minute.
+// silentAfter is the age from which a report is not recent. A daemon at rest reports at least every 90 s.
 const silentAfter = 3 * time.Minute
 
 // ListNodes implements [nodespb.KeepersServer].
