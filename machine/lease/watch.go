@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"time"
@@ -16,7 +17,7 @@ const (
 )
 
 // Watch calls config.Learned whenever the region's replicas change, until ctx ends. It is for a machine that registers
-// nothing, and would otherwise hear of new replicas only with its next certificate.
+// nothing, and would otherwise hear of new replicas only with its next certificate. It also informs config.Rescuer.
 func Watch(ctx context.Context, config Config) {
 	c := New(config)
 	c.watches = true
@@ -54,7 +55,7 @@ func (c *Client) watch(ctx context.Context, conn *connection) error {
 		if _, err := conn.frames.Read(&report, MaxFrame); err != nil {
 			return err
 		}
-		if err := c.take(conn, &report); err != nil {
+		if err := cmp.Or(c.take(conn, &report), c.rescue(conn, &report)); err != nil {
 			return err
 		}
 	}

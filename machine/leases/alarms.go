@@ -14,7 +14,7 @@ import (
 )
 
 // raiseAlarms tells the machines when the stranded endpoints change, until ctx ends. Each then asks for those that its program uses.
-func (k *Keeper) raiseAlarms(ctx context.Context, t *table) {
+func (k *Keeper) raiseAlarms(ctx context.Context) {
 	watch := k.Catalog.Watch()
 	defer watch.Close()
 	for {
@@ -27,17 +27,38 @@ func (k *Keeper) raiseAlarms(ctx context.Context, t *table) {
 			continue
 		}
 		began := time.Now()
-		stranded := rescue.Stranded(k.Catalog)
+		machines := k.connected()
+		var stranded map[netip.AddrPort]rescue.State
+		if len(machines) > 0 {
+			stranded = rescue.Stranded(k.Catalog)
+		}
 		k.change(func(time.Time) {
-			if !maps.Equal(stranded, t.stranded) {
-				t.stranded = stranded
-				for c := range t.clients {
-					c.send(lease.Report{Alarm: true})
+			if !maps.Equal(stranded, k.stranded) {
+				k.stranded = stranded
+				for _, send := range machines {
+					send(lease.Report{Alarm: true})
 				}
 			}
 		})
 		wait.For(ctx, 10*time.Since(began)) // while a region is lost, each round looks at all endpoints
 	}
+}
+
+// connected returns a function for each machine with a connection to this replica, which sends it a report.
+func (k *Keeper) connected() (machines []func(lease.Report)) {
+	k.change(func(time.Time) {
+		if k.table != nil {
+			for c := range k.table.clients {
+				machines = append(machines, c.send)
+			}
+		}
+	})
+	k.watchers.mu.Lock()
+	defer k.watchers.mu.Unlock()
+	for s := range k.watchers.sessions {
+		machines = append(machines, s.send)
+	}
+	return machines
 }
 
 // hasStaleBackend reports whether a probe can have found an endpoint of a service to be lost.
@@ -47,10 +68,12 @@ func (k *Keeper) hasStaleBackend(name catalog.ServiceName) bool {
 }
 
 // strandedOf answers [lease.Update.Dialed].
-func (t *table) strandedOf(dialed []netip.AddrPort) lease.Report {
+func (k *Keeper) strandedOf(dialed []netip.AddrPort) lease.Report {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	states := map[netip.AddrPort]rescue.State{}
 	for _, address := range dialed[:min(len(dialed), lease.MaxDialed)] {
-		if state, isStranded := t.stranded[address]; isStranded {
+		if state, isStranded := k.stranded[address]; isStranded {
 			states[address] = state
 		}
 	}

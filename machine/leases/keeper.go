@@ -16,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/limits"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/machine/lease"
+	"github.com/federator/federator/machine/rescue"
 	"github.com/federator/federator/peering/machinetoken"
 	"github.com/federator/federator/source"
 	"github.com/federator/federator/source/probe"
@@ -77,6 +78,8 @@ type Keeper struct {
 	table  *table
 	wake   chan struct{}
 	counts counts
+	// stranded is the last result of [rescue.Stranded].
+	stranded map[netip.AddrPort]rescue.State
 }
 
 // New returns a keeper that redirects all machines until [Keeper.Run] is called.
@@ -108,7 +111,6 @@ func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 			k.recordLosses(ctx, t)
 		})
 		running.Go(func() { k.followTokens(ctx, t) })
-		running.Go(func() { k.raiseAlarms(ctx, t) })
 	})
 	clock := wait.ClockOf(ctx)
 	defer clock.Watch(wait.IdleStep)()

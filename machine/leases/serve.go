@@ -43,6 +43,7 @@ func (k *Keeper) Serve(ctx context.Context, l net.Listener) error {
 	defer stopTelling()
 	running.Go(func() { k.tellWatchers(telling) })
 	running.Go(func() { k.sendOrders(telling) })
+	running.Go(func() { k.raiseAlarms(telling) })
 	failures := throttle.New(failuresPerSecond, failureBurst, maxFailingPeers, time.Now)
 	for n := 0; ; n++ {
 		conn, err := l.Accept()
@@ -80,7 +81,7 @@ func (k *Keeper) serve(ctx context.Context, s *session, failures *throttle.Table
 		return
 	}
 	if hello.Watch {
-		k.serveWatcher(s)
+		k.serveWatcher(ctx, s)
 		return
 	}
 	c := newClient(grant, hello.Instance, from.Addr().Unmap(), s.send, time.Now())
@@ -154,7 +155,7 @@ func (k *Keeper) receive(ctx context.Context, s *session, t *table, c *client) e
 		case len(update.Arrivals) > 0:
 			k.noteArrivals(c, update.Arrivals)
 		case len(update.Dialed) > 0:
-			k.change(func(time.Time) { c.send(t.strandedOf(update.Dialed)) })
+			s.send(k.strandedOf(update.Dialed))
 		default:
 			if err := validate(update); err != nil {
 				s.send(lease.Report{Refusal: &lease.Refusal{Reason: fmt.Sprintf("%.500s", err.Error()), Permanent: true}})

@@ -7,7 +7,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/machine/lease"
-	"github.com/federator/federator/machine/rescue"
 	"github.com/federator/federator/source/probe"
 	"github.com/federator/federator/source/setmerge"
 )
@@ -24,11 +23,9 @@ type table struct {
 	// allKnowDoubts and crashed are those of [Config].
 	allKnowDoubts func() bool
 	crashed       func(catalog.SetKey, string, netip.Addr)
-	// stranded is the last result of [rescue.Stranded].
-	stranded   map[netip.AddrPort]rescue.State
-	turnedAway map[netip.Addr]TurnedAway
-	log        *slog.Logger
-	counts     *counts
+	turnedAway    map[netip.Addr]TurnedAway
+	log           *slog.Logger
+	counts        *counts
 
 	clients   map[*client]struct{}
 	processes map[process]*client

@@ -20,7 +20,7 @@ const (
 	maxWatch = time.Hour
 )
 
-// watchers are the machines that only want to know the region's replicas; see [lease.Watch].
+// watchers are the machines that register nothing, and only ask for replicas and lost endpoints; see [lease.Watch].
 type watchers struct {
 	mu       sync.Mutex
 	sessions map[*session]bool
@@ -32,7 +32,7 @@ type watchers struct {
 }
 
 // serveWatcher returns when the connection of an authenticated machine has ended.
-func (k *Keeper) serveWatcher(s *session) {
+func (k *Keeper) serveWatcher(ctx context.Context, s *session) {
 	if report, hasLeft := k.farewell(); hasLeft {
 		s.send(report)
 		return
@@ -52,7 +52,14 @@ func (k *Keeper) serveWatcher(s *session) {
 	w.mu.Unlock()
 	wait.Wake(w.arrived)
 	_ = s.conn.SetReadDeadline(time.Now().Add(maxWatch)) // the read fails too
-	_, _ = s.tls.Read(make([]byte, 1))                   // a watcher sends nothing
+	for ctx.Err() == nil {
+		var update lease.Update
+		if _, err := s.frames.Read(&update, lease.MaxFrame); err != nil || len(update.Dialed) == 0 { // a watcher sends nothing else
+			break
+		}
+		s.send(k.strandedOf(update.Dialed))
+		wait.For(ctx, time.Second/framesPerSecond)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.sessions, s)

@@ -41,7 +41,8 @@ func (a *app) runCmd() *cobra.Command {
 		Use:   "run --service NAMESPACE/NAME --port NAME=NUMBER [flags] -- PROGRAM [ARGUMENT...]",
 		Short: "Start a program, and register it while its checks pass",
 		Long: `Start a program, and register its endpoint once its health check passes. The machine needs
-a token from "federator svid token create", and no agent.
+a token from "federator svid token create", and no agent. If a region is lost, the command
+resets the program's connections to it. Without --service, it does only that.
 
 On SIGTERM, SIGINT or the --stop-signal, the command withdraws the endpoint, waits for
 clients to move, and then passes the signal on. A second signal skips the wait. Other
@@ -63,11 +64,8 @@ running while the replicas are down.`,
 	usage.Within(cmd, "stop-timeout", &f.stopTimeout, time.Millisecond, 0) // no upper limit
 	usage.Before(cmd, func() error {
 		f.stopSignal = unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(f.stopName), "SIG"))
-		switch {
-		case f.stopName != "" && f.stopSignal == 0:
+		if f.stopName != "" && f.stopSignal == 0 {
 			return fmt.Errorf("--stop-signal %q: expected the name of a signal, such as TERM or QUIT", f.stopName)
-		case !f.definesService() && !f.mesh.enabled:
-			return fmt.Errorf("expected --service, --file or --mesh; see %s --help", cmd.CommandPath())
 		}
 		return nil
 	})

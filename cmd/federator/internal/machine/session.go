@@ -152,7 +152,9 @@ func (s *session) start(ctx context.Context) {
 	s.stopLeases = func() {}
 	if len(s.services) == 0 && s.directory == nil { // the program is only a client
 		s.stopChecks = inBackground(ctx, func(ctx context.Context) {
-			lease.Watch(ctx, lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn})
+			if s.awaitCredential(ctx) {
+				lease.Watch(ctx, s.leaseConfig())
+			}
 		})
 		s.report(registrar.Status{})
 		return
@@ -186,17 +188,28 @@ func inBackground(ctx context.Context, run func(context.Context)) (stop func()) 
 	}
 }
 
+// awaitCredential redeems the token if no replica answered at the start. It returns false after a refusal, or when ctx ends.
+func (s *session) awaitCredential(ctx context.Context) bool {
+	if s.machine != nil {
+		return true
+	}
+	err := s.enroll(ctx)
+	if err != nil && ctx.Err() == nil {
+		s.refuse(err)
+	}
+	return err == nil
+}
+
+func (s *session) leaseConfig() lease.Config {
+	return lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn, Refresh: s.machine.Refresh, Rescuer: s.rescuer}
+}
+
 // register runs the checks until checking ends. The lease client outlives them, to withdraw the endpoints.
 func (s *session) register(ctx, checking context.Context) {
-	if s.machine == nil {
-		if err := s.enroll(checking); err != nil {
-			if checking.Err() == nil {
-				s.refuse(err)
-			}
-			return
-		}
+	if !s.awaitCredential(checking) {
+		return
 	}
-	s.leases = lease.New(lease.Config{Machine: s.machine, Log: s.log, Learned: s.machine.Learn, Refresh: s.machine.Refresh, Rescuer: s.rescuer})
+	s.leases = lease.New(s.leaseConfig())
 	s.callers = callers.NewMonitor(s.leases, s.log)
 	s.stopLeases = inBackground(ctx, func(ctx context.Context) {
 		defer inBackground(ctx, s.callers.Run)()
