@@ -23,22 +23,31 @@ var codeStillCalled = problem.Traffic.Declare("still-called", problem.Warning, "
 // reportAfter is how long after a withdrawal a call is a problem.
 const reportAfter = Settle + 4*time.Second
 
-// Snapshot has the withdrawn endpoints of the region.
+// Snapshot has the withdrawn endpoints of the region, and during an evacuation or a drill those of all regions.
 type Snapshot struct {
 	Withdrawn []*arrivalspb.Endpoint
 	service   *Service
 }
 
-// Investigate implements [health.Investigator]. It asks only if a machine's endpoint can be withdrawn.
+// Investigate implements [health.Investigator]. It asks only if an endpoint can be withdrawn.
 func (s *Snapshot) Investigate(ctx context.Context, _ map[health.Destination]health.Traffic) feature.Snapshot {
 	if x := s.service; x != nil && mayHaveWithdrawn(x.Catalog, x.Members.Self.Region) {
-		s.Withdrawn = x.Read(ctx, &arrivalspb.Selection{Region: x.Members.Self.Region, OnlyWithdrawn: true}).Endpoints
+		selection := &arrivalspb.Selection{Region: x.Members.Self.Region, OnlyWithdrawn: true}
+		if isTrafficMoved(x.Catalog) { // an operator starts that from any region, and only a pod's own region can name it
+			selection.Region = ""
+		}
+		s.Withdrawn = x.Read(ctx, selection).Endpoints
 	}
 	return s
 }
 
+// isTrafficMoved reports whether an evacuation or a drill is in effect.
+func isTrafficMoved(c *catalog.Catalog) bool {
+	return len(c.Conditions().Drills)+len(c.ScopedEvacuations()) > 0
+}
+
 func mayHaveWithdrawn(c *catalog.Catalog, region string) bool {
-	if len(c.Conditions().Drills)+len(c.ScopedEvacuations())+len(c.Maintenance()) > 0 {
+	if isTrafficMoved(c) || len(c.Maintenance()) > 0 {
 		return true
 	}
 	fails := func(b catalog.Backend) bool {
