@@ -58,6 +58,7 @@ func (f *fakeAgent) PlanDrill(_ context.Context, r *pb.PlanDrillRequest) (*pb.Pl
 	if err := json.Unmarshal(r.GetSpec(), &d); err != nil {
 		return nil, err
 	}
+	f.planned = append(f.planned, string(r.GetSpec()))
 	// Loads are in millionths of the traffic: two thirds move from us-west to eu-central.
 	load := []drill.Load{{Place: "us-west", Drilled: true, Before: 666_667}, {Place: "eu-central", Before: 333_333, After: 1_000_000}}
 	p := drill.Plan{

@@ -33,8 +33,9 @@ type fakeAgent struct {
 
 	// The agent records the requests in these fields.
 	started []string // the JSON spec of each drill that was started
-	polls   int      // calls of GetDrill
-	reports int      // calls of ReportDrill that asked for JSON
+	planned []string
+	polls   int // calls of GetDrill
+	reports int // calls of ReportDrill that asked for JSON
 }
 
 // serve runs a fake agent on a socket and returns its path.

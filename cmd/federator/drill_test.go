@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/cmd/federator/internal/cli"
+	"github.com/federator/federator/cmd/federator/internal/connect"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/suite"
 )
@@ -166,6 +169,38 @@ func TestDrillPlanSucceedsWhenSafe(t *testing.T) {
 	out, errOut, code := runCLI(t, noStdin, "drill", "plan", "--evacuate", "us-west", "--socket", serve(t, &fakeAgent{healthy: true}))
 	if code != exitOK || !strings.Contains(out, "PASSED: nothing blocks the drill") {
 		t.Errorf("want success and a safe plan, got exit code %d, %s%s", code, out, errOut)
+	}
+}
+
+// A user plans a drill by changing one word of the command that starts it.
+func TestDrillPlanIsAboutTheDrillThatWouldStart(t *testing.T) {
+	agent := &fakeAgent{healthy: true}
+	flags := " --evacuate us-west --ramp 1s --hold 20s --objective 9s --close-connections --alarm-url door=https://x --socket " + serve(t, agent)
+	for _, command := range []string{"drill plan", "drill start"} {
+		if _, errOut, code := runCLI(t, noStdin, strings.Fields(command+flags)...); code != exitOK {
+			t.Fatal(errOut)
+		}
+	}
+	if agent.planned[0] != agent.started[0] {
+		t.Errorf("planned %s, and started %s", agent.planned[0], agent.started[0])
+	}
+}
+
+func TestSuggestedCommandsKeepTheContext(t *testing.T) {
+	socket := connect.Flags{Socket: serve(t, &fakeAgent{})}
+	for command, want := range map[string]string{
+		"drill start --evacuate us-west":                                  "federator drill stop --context west us-west-",
+		"drill start --evacuate us-west --wait":                           "federator drill report --context west us-west-",
+		"drill start --evacuate us-west --federator-namespace federation": "federator drill status --context west --federator-namespace federation",
+		"evacuate us-west --for 10m":                                      "run: federator evacuate --context west\n",
+	} {
+		var out strings.Builder
+		a := newApp(emptyEnv, cli.Stdio{Out: &out, Err: &out})
+		a.Connection.ConnectInCluster = func(ctx context.Context, _ *connect.Flags) (connect.Conn, error) { return socket.Connect(ctx) }
+		a.execute(t.Context(), strings.Fields(command+" --context west"))
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%s: expected %q, found %s", command, want, &out)
+		}
 	}
 }
 

@@ -25,6 +25,9 @@ type evacuatingAgent struct {
 	findings   []drill.Finding
 	evacuation *pb.EvacuationInfo
 	hasStarted atomic.Bool
+	// isBrief makes the evacuation end after the first list.
+	isBrief  bool
+	isListed atomic.Bool
 }
 
 func (a *evacuatingAgent) Plan(context.Context, *evacuationpb.StartRequest) (*evacuationpb.PlanResponse, error) {
@@ -38,6 +41,9 @@ func (a *evacuatingAgent) Start(context.Context, *evacuationpb.StartRequest) (*p
 }
 
 func (a *evacuatingAgent) List(context.Context, *evacuationpb.ListRequest) (*evacuationpb.ListResponse, error) {
+	if a.isListed.Swap(true) && a.isBrief {
+		return &evacuationpb.ListResponse{}, nil
+	}
 	return &evacuationpb.ListResponse{Evacuations: []*pb.EvacuationInfo{a.evacuation}}, nil
 }
 
@@ -70,11 +76,12 @@ func TestEvacuateSucceedsOnlyIfTheJobIsDone(t *testing.T) {
 			wait, nil, &pb.EvacuationInfo{Open: zero, Unmeasured: []string{"no query"}}, exitProblems, true, "no query"},
 		"a client still calls": {
 			wait, nil, &pb.EvacuationInfo{RequestsPerSecond: zero, Open: zero, StillCalling: []string{"10.0.0.7"}}, exitProblems, true, "10.0.0.7"},
+		"it ends while a client still calls": {"--wait", nil, &pb.EvacuationInfo{StillCalling: []string{"10.0.0.7"}}, exitProblems, true, "10.0.0.7"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c.evacuation.Region = "west"
-			agent := &evacuatingAgent{findings: c.findings, evacuation: c.evacuation}
+			agent := &evacuatingAgent{findings: c.findings, evacuation: c.evacuation, isBrief: c.flags == "--wait"}
 			socket := filepath.Join(must.Get(os.MkdirTemp("", "evacuate")), "s") // the name of the test is too long for a socket
 			defer os.RemoveAll(filepath.Dir(socket))
 			server := grpc.NewServer()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/federator/federator/internal/api/pb"
@@ -42,6 +43,20 @@ func TestRemedyForAnotherRegionDoesNotGetTheCheckedContext(t *testing.T) {
 		agent.AddContext(a.root(), "eu", a.Connection.Namespace, p)
 		if p.GetAction() != test.want {
 			t.Errorf("expected %q, found %q", test.want, p.GetAction())
+		}
+	}
+}
+
+func TestOnlyCommandsThatWorkInAnyClusterGetTheUsersContext(t *testing.T) {
+	root := newApp(emptyEnv, cli.Stdio{}).root()
+	for text, want := range map[string]string{
+		"a\n\nsee federator check; or federator top\n":   "a\n\nsee federator check --context eu; or federator top --context eu\n",
+		"run in region south: federator status":          "run in region south: federator status --context CONTEXT-IN-SOUTH",
+		"federator drill stop d1 --context us":           "",
+		"on the new machine, run federator join TOKEN\n": "",
+	} {
+		if found := agent.WithContext(root, "eu", "", text); found != cmp.Or(want, text) {
+			t.Errorf("%q became %q", text, found)
 		}
 	}
 }

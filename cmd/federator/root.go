@@ -62,7 +62,7 @@ func (a *app) executeWith(ctx context.Context, root *cobra.Command, args []strin
 		if a.Queued.Load() { // a long-running command must exit even if its stderr is blocked
 			out = a.Logs
 		}
-		fmt.Fprintf(out, "federator: %v\n", err)
+		fmt.Fprintf(out, "federator: %s\n", a.Suggest(err.Error()))
 	}
 	a.Logs.Flush()
 	code := exitCode(err)
@@ -139,6 +139,11 @@ func (a *app) prepare(cmd *cobra.Command) error {
 	}
 	if err := a.Connection.Validate(cmd); err != nil {
 		return err
+	}
+	if contexts := a.Connection.Contexts; len(contexts) == 1 {
+		a.AddContext = func(text string) string {
+			return agent.WithContext(cmd.Root(), contexts[0], a.Connection.Namespace, text)
+		}
 	}
 	return a.Connection.LoadKubeconfig(a.ReadFile)
 }

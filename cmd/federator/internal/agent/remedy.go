@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kube/laptop"
@@ -25,20 +26,42 @@ func AddContext(root *cobra.Command, context, installNamespace string, p *pb.Pro
 	}
 	kubectl := "kubectl --context " + strings.ReplaceAll(context, "$", "$$") // $ is special in a replacement
 	p.Action = regexp.MustCompile(`\bkubectl (-n|get) `).ReplaceAllString(p.GetAction(), kubectl+" $1 ")
-	namespace := ""
-	if installNamespace != "" && installNamespace != laptop.DefaultNamespace {
-		namespace = " --federator-namespace " + installNamespace
-	}
 	var action strings.Builder
 	for _, clause := range clauses.FindAllString(p.GetAction(), -1) {
-		action.WriteString(insertFlags(root, clause, " --context "+contextFor(clause, context)+namespace))
+		action.WriteString(insertFlags(root, clause, contextFlags(contextFor(clause, context), installNamespace)))
 	}
 	p.Action = action.String()
+}
+
+// WithContext adds the user's context to the suggested commands that work in any cluster. Others, such as those for keys and members,
+// are often meant for another cluster, and so may be a command in a clause that already names a context.
+func WithContext(root *cobra.Command, context, installNamespace, text string) string {
+	var out strings.Builder
+	for line := range strings.Lines(text) {
+		for _, clause := range clauses.FindAllString(line, -1) {
+			if worksAnywhere.MatchString(clause) && !strings.Contains(clause, "--context") {
+				flags := contextFlags(contextFor(clause, output.ShellQuote(context)), installNamespace)
+				clause = worksAnywhere.ReplaceAllStringFunc(clause, func(command string) string { return insertFlags(root, command, flags) })
+			}
+			out.WriteString(clause)
+		}
+	}
+	return out.String()
+}
+
+func contextFlags(context, installNamespace string) string {
+	if installNamespace == "" || installNamespace == laptop.DefaultNamespace {
+		return " --context " + context
+	}
+	return " --context " + context + " --federator-namespace " + installNamespace
 }
 
 var (
 	// clauses splits a remedy (a problem's Action) after each semicolon and sentence.
 	clauses = regexp.MustCompile(`(?s).+?(?:[;.] |$)`)
+	// worksAnywhere matches those commands, with the words that may name a subcommand.
+	worksAnywhere = regexp.MustCompile(
+		`\bfederator (check|drill|endpoints|evacuate|explain|failback|get|rollout|services|status|top|what-if)\b( [a-z-]+)*`)
 	// otherRegion matches "in region NAME: federator ..." and its variants.
 	otherRegion = regexp.MustCompile(`\bin (?:(?:the authority )?region ([a-z0-9-]+)|another region|that region): federator `)
 )

@@ -31,6 +31,8 @@ type App struct {
 
 	stdinOpened atomic.Bool // standard input can be read only once
 	warnedStale sync.Once   // the warning about a replica that is not up to date is printed once
+	// AddContext is for [App.Suggest]. It is nil unless the user has passed one --context.
+	AddContext func(text string) string
 	// AmendPlan adds what only Kubernetes knows to the plan of a drill. It is a field, so that the drill commands link no client for it.
 	AmendPlan func(context.Context, *connect.Flags, *pb.PlanDrillResponse)
 }

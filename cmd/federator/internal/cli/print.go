@@ -27,6 +27,14 @@ func (a *App) useColor() bool {
 // MachineReadable reports whether the user asked for JSON or YAML instead of text.
 func (a *App) MachineReadable() bool { return a.Format == output.JSON || a.Format == output.YAML }
 
+// Suggest completes the commands that a text suggests, so that they reach the same cluster.
+func (a *App) Suggest(text string) string {
+	if a.AddContext == nil {
+		return text
+	}
+	return a.AddContext(text)
+}
+
 // Print writes an agent's response in the format that the user asked for.
 func (a *App) Print(message proto.Message, text output.Show) error {
 	if page, ok := message.(output.Listing); ok && a.MachineReadable() {
@@ -45,7 +53,7 @@ func (a *App) Print(message proto.Message, text output.Show) error {
 	if err := p.End(); err != nil {
 		return err
 	}
-	written := out.Bytes()
+	written := []byte(a.Suggest(out.String()))
 	if a.useColor() {
 		written = output.Paint(written)
 	}
@@ -68,7 +76,7 @@ func (a *App) Say(line string) {
 	if a.MachineReadable() {
 		w = a.Err
 	}
-	fmt.Fprintln(w, line)
+	fmt.Fprintln(w, a.Suggest(line))
 }
 
 // PrintResult prints answer as JSON or YAML. With text output, it prints line unless that is empty.
@@ -84,7 +92,7 @@ func (a *App) PrintResult(answer any, line string) error {
 }
 
 // Progress prints a line on standard error.
-func (a *App) Progress(line string) { fmt.Fprintln(a.Err, line) }
+func (a *App) Progress(line string) { fmt.Fprintln(a.Err, a.Suggest(line)) }
 
 // Confirm asks the user for confirmation, unless yes is set. The answer comes from standard input, whether or not that is a
 // terminal, and the end of the input means no.

@@ -99,25 +99,20 @@ func (f *scopeFlags) drill() (catalog.Drill, error) {
 }
 
 func (a *app) drillPlanCmd() *cobra.Command {
-	var scope scopeFlags
-	var hold time.Duration
+	var f startFlags
 	var probing probe
 	cmd := &cobra.Command{
 		Use: "plan --evacuate REGION[/ZONE]", Short: "Show where traffic would go and what would break",
-		Args:    usage.Args(cobra.NoArgs),
-		Long:    "Show where traffic would go during a drill, and what would break. Nothing is changed.\nThe exit code is 3 unless the plan has passed.",
+		Args: usage.Args(cobra.NoArgs),
+		Long: "Show where traffic would go during a drill, and what would break. Nothing is changed.\n" +
+			"It accepts the flags of \"drill start\", except --wait. The exit code is 3 unless the plan has passed.",
 		Example: "  federator drill plan --evacuate us-west\n  federator drill plan --evacuate us-west/a --service shop/checkout",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := scope.drill()
+			spec, err := f.spec(cmd)
 			if err != nil {
-				return err
+				return usage.Wrap(err)
 			}
-			d.Shape.Hold = catalog.Duration(hold)
-			spec, err := json.Marshal(d)
-			if err != nil {
-				return err
-			}
-			if err := probing.run(cmd.Context(), a, scopeMessage(d.Scope).GetService()); err != nil {
+			if err := probing.run(cmd.Context(), a, f.service); err != nil {
 				return err
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, agent pb.OperatorClient) error {
@@ -133,8 +128,7 @@ func (a *app) drillPlanCmd() *cobra.Command {
 			})
 		},
 	}
-	scope.add(cmd)
-	cmd.Flags().DurationVar(&hold, "hold", defaultHold, "how long traffic would stay away, which a DNS provider must be able to follow")
+	f.add(cmd)
 	probing.add(cmd)
 	return cmd
 }
@@ -240,7 +234,7 @@ func printFindings(p *output.Printer, plan *drill.Plan) {
 		p.Line("note: %s", text)
 	}
 	for _, text := range plan.Untested {
-		if plan.Kind == catalog.DrillFault { // only its start takes an alarm or a budget
+		if plan.Kind == catalog.DrillFault { // its start may still add an alarm or a budget
 			p.Line("note: %s", text)
 		} else {
 			p.Line("cannot pass: %s", text)

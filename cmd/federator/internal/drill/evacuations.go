@@ -70,6 +70,20 @@ func (a *app) awaitEvacuation(ctx context.Context, scope catalog.Scope, ramp, ti
 	a.Progress("waiting until nothing calls " + scope.String())
 	deadline := time.Now().Add(ramp + timeout)
 	warnings := progressPrinter{printf: func(format string, args ...any) { a.Progress(fmt.Sprintf(format, args...)) }}
+	// giveUp prints the last state of the evacuation while it was in effect.
+	var last *pb.EvacuationInfo
+	giveUp := func(reason string) (err error) {
+		if last != nil {
+			err = a.Print(last, func(p *output.Printer) {
+				p.Gap()
+				showEvacuations(p, []*pb.EvacuationInfo{last}, true)
+				p.Gap()
+				warnOfRegions(p, last.GetNotFollowedBy())
+				showCallers(p, last)
+			})
+		}
+		return cmp.Or(err, fmt.Errorf("%s%w", reason, cli.ErrProblems))
+	}
 	for pause := ramp + arrivals.Settle; wait.For(ctx, pause); pause = time.Second { // resolvers still have the old answers at first
 		var e *pb.EvacuationInfo
 		err := a.WithConn(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -87,20 +101,17 @@ func (a *app) awaitEvacuation(ctx context.Context, scope catalog.Scope, ramp, ti
 		case err != nil && isLate:
 			return err
 		case err != nil: // the agent may be restarting
+			continue
 		case e == nil || e.GetScope().GetPhase() == string(catalog.PhaseReturn):
-			return fmt.Errorf("the evacuation of %s has ended; start it again with a longer --for%w", scope, cli.ErrProblems)
+			return giveUp("the evacuation of " + scope.String() + " has ended, and it may have been in use until then; " +
+				"move the callers that stayed, or start it again with a longer --for")
 		case evacuation.IsQuiet(e) && !missesARegion(scope, e.GetNotFollowedBy()):
 			a.Progress("nothing calls " + scope.String() + " any more, and the evacuation lasts another " + output.Rounded(e.GetRemaining()))
 			return nil
-		case isLate:
-			err := a.Print(e, func(p *output.Printer) {
-				p.Gap()
-				showEvacuations(p, []*pb.EvacuationInfo{e}, true)
-				p.Gap()
-				warnOfRegions(p, e.GetNotFollowedBy())
-				showCallers(p, e)
-			})
-			return cmp.Or(err, fmt.Errorf("%s may still be in use; the evacuation stays in effect%w", scope, cli.ErrProblems))
+		}
+		last = e
+		if isLate {
+			return giveUp(scope.String() + " may still be in use; the evacuation stays in effect")
 		}
 	}
 	return ctx.Err()

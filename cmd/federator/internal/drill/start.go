@@ -74,13 +74,13 @@ has failed or has proven nothing, and 1 if it was refused, stopped or interrupte
 			return a.reportStart(cmd.Context(), started, wait)
 		},
 	}
-	f.scopeFlags.add(cmd)
 	f.add(cmd)
 	cmd.Flags().BoolVar(&wait, "wait", false, "show progress until the drill ends")
 	return cmd
 }
 
 func (f *startFlags) add(cmd *cobra.Command) {
+	f.scopeFlags.add(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.id, "id", "", "the name of the drill (default REGION-DATE-TIME-xxxx)")
 	flags.DurationVar(&f.ramp, "ramp", defaultRamp, "the time over which traffic moves away, in steps of 5 %; not for --isolate")

@@ -25,7 +25,7 @@ const (
 
 // follow implements --wait. It prints a drill's progress, and fails unless the drill passes.
 func (a *app) follow(ctx context.Context, d *pb.DrillInfo) error {
-	progress := progressPrinter{printf: func(format string, args ...any) { fmt.Fprintf(a.Out, format+"\n", args...) }}
+	progress := progressPrinter{printf: func(format string, args ...any) { a.Say(fmt.Sprintf(format, args...)) }}
 	if a.MachineReadable() {
 		progress.printf = func(string, ...any) {}
 	}

@@ -118,8 +118,7 @@ func printAnalysis(p *output.Printer, a *whatifpb.Analysis, detailed bool) {
 	}
 	p.Row("LOSS OF", "RESULT", "SERVICES", "REQUESTS/S", "TRAFFIC MOVES TO", "FULLEST")
 	for _, loss := range losses {
-		p.Row(lostPlaces(loss).String(), describeResult(loss), fmt.Sprint(loss.GetServices()), fmt.Sprintf("%.0f", loss.GetRequestsPerSecond()),
-			describeMoves(loss), describeFullest(loss))
+		p.Row(lostPlaces(loss).String(), describeResult(loss), fmt.Sprint(loss.GetServices()), describeRate(loss), describeMoves(loss), describeFullest(loss))
 	}
 	for _, loss := range losses {
 		if detailed && len(loss.GetDestinations()) > 0 {
@@ -162,6 +161,14 @@ func destinationName(l *whatifpb.Loss, d *whatifpb.Destination) string {
 		return "rest of " + d.GetRegion()
 	}
 	return d.GetRegion()
+}
+
+// describeRate shows the known requests. Only a loss that passes, or that has already happened, proves that there are none.
+func describeRate(l *whatifpb.Loss) string {
+	if l.GetRequestsPerSecond() == 0 && l.GetVerdict() != whatif.OK && !l.GetAlreadyDown() {
+		return formatTraffic(nil)
+	}
+	return fmt.Sprintf("%.0f", l.GetRequestsPerSecond())
 }
 
 func describeMoves(l *whatifpb.Loss) string {

@@ -112,7 +112,7 @@ and --connections shows who calls the servers that "federator run" and "register
 	flags.BoolVar(&statuses, "statuses", false, "show the share of each status class, in place of the latency")
 	flags.BoolVar(&request.Saturation, "saturation", false, "show open and queued requests, circuit breakers, retries and ejections")
 	flags.BoolVar(&lookups, "lookups", false, "show the DNS lookups of the last minute, in place of requests")
-	flags.BoolVar(&connections, "connections", false, "show the callers that machines see, in place of requests")
+	flags.BoolVar(&connections, "connections", false, "show the callers that machines and nodes see, in place of requests")
 	flags.BoolVar(&once, "once", false, "print one table, also on a terminal")
 	return cmd
 }

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/federator/federator/cmd/federator/internal/output"
+	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/loadpb"
+	"github.com/federator/federator/telemetry/arrivals"
 )
 
 // The agent of region west answers with incomplete data: rows were cut off, a replica and a region are missing, one caller is
@@ -149,5 +151,18 @@ shop/api  10.0        10.0%  0.0%  0.0%  0.0%  0.0%     0.0%      20.0%      70.
 		if err := p.End(); err != nil || out.String() != test.want+note {
 			t.Errorf("expected\n%s\nfound %v\n%s", test.want+note, err, out.String())
 		}
+	}
+}
+
+func TestEachTableOfConnectionsHasATitle(t *testing.T) {
+	var out strings.Builder
+	p := output.NewPrinter(&out)
+	list := &arrivalspb.ArrivalList{
+		Endpoints: []*arrivalspb.Endpoint{{Service: "shop/web", Callers: []*arrivalspb.Caller{{Address: "10.0.0.7"}}}},
+		Pods:      []*arrivalspb.Client{{Service: "shop/web", Caller: "shop/cart", Open: 1}},
+	}
+	showConnections(p, list, arrivals.CallsOf(list.Endpoints...))
+	if err := p.End(); err != nil || strings.Count(out.String(), ":\nSERVICE ") != 2 {
+		t.Errorf("found %v\n%s", err, &out)
 	}
 }

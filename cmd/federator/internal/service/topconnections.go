@@ -76,7 +76,8 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 	case len(calls) == 0:
 		p.Line("No client has called a matching endpoint in the last 6 hours.")
 	default:
-		p.Heading("SERVICE", "CALLER", "ENDPOINT", "REGION", "OPEN", "NEW/S", "BYTES/S", "LAST CALL", "NOTE")
+		p.Line("TCP connections, as their servers see them:")
+		p.Row("SERVICE", "CALLER", "ENDPOINT", "REGION", "OPEN", "NEW/S", "BYTES/S", "LAST CALL", "NOTE")
 		for _, c := range calls {
 			note := ""
 			if c.Stays != "" {
@@ -86,9 +87,8 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 				fmt.Sprintf("%.0f", c.BytesPerSecond), brief.About(c.Ago().Round(time.Second)).String()+" ago", output.Remark(note))
 		}
 		p.Gap()
-		p.Line("TCP connections, as their servers see them. Listed servers, and pods without the daemon of their node, are not shown.")
+		p.Line("Listed servers, and pods without the daemon of their node, are not shown.")
 	}
-	showPods(p, list.GetPods())
 	var notes []string
 	for _, e := range list.GetEndpoints() {
 		if e.Blind != "" {
@@ -105,6 +105,7 @@ func showConnections(p *output.Printer, list *arrivalspb.ArrivalList, calls []ar
 	for _, gap := range list.GetGaps() {
 		p.Line("Some callers are unknown: %s.", gap)
 	}
+	showPods(p, list.GetPods())
 }
 
 // showPods adds up the current connections of each workload, as the nodes of its pods see them.
@@ -122,12 +123,11 @@ func showPods(p *output.Printer, pods []*arrivalspb.Client) {
 		return
 	}
 	p.Gap()
-	p.Heading("SERVICE", "WORKLOAD", "FROM", "TO", "OPEN", "NEW/S")
+	p.Line("TCP connections of pods, as their own nodes last saw them:")
+	p.Row("SERVICE", "WORKLOAD", "FROM", "TO", "OPEN", "NEW/S")
 	for _, key := range slices.SortedFunc(maps.Keys(sums), func(a, b path) int {
 		return cmp.Or(cmp.Compare(a.service, b.service), cmp.Compare(a.workload, b.workload), cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to))
 	}) {
 		p.Row(key.service, key.workload, key.from, key.to, fmt.Sprint(sums[key].open), fmt.Sprintf("%.1f", sums[key].perSecond))
 	}
-	p.Gap()
-	p.Line("TCP connections of pods, as their own nodes saw them in the last minute.")
 }
