@@ -14,8 +14,9 @@ import (
 // unansweredFor is how long a pod's connections may go unanswered outside the scope before that is an outage.
 const unansweredFor = 4 * time.Second
 
-// noteNodes notes up to which time the daemons of nodes have seen their pods' connections.
-func (w *Watch) noteNodes(look *Look) {
+// noteNodes notes up to which time the daemons of nodes have seen their pods' connections. It reports whether the look lacks a
+// report that has only just stopped, and so says nothing about those connections. A longer silence makes the drill unproven.
+func (w *Watch) noteNodes(look *Look) (hasGap bool) {
 	maps.DeleteFunc(w.nodes, func(name string, _ time.Time) bool { // a node that has left its cluster makes no calls
 		cluster, _, _ := strings.Cut(name, "/")
 		_, isListed := look.Nodes.Ages[name]
@@ -28,6 +29,11 @@ func (w *Watch) noteNodes(look *Look) {
 		}
 		w.nodes[name] = looked
 	}
+	for name, looked := range w.nodes {
+		age, isListed := look.Nodes.Ages[name]
+		hasGap = hasGap || (!isListed || age < 0) && look.At.Sub(looked) < freshWithin
+	}
+	return hasGap
 }
 
 // nodesUntil returns the time up to which all daemons have looked, or zero.

@@ -182,7 +182,7 @@ func (w *Watch) Note(look *Look, services []*catalog.Service) {
 			w.heard[region] = look.At
 		}
 	}
-	w.noteNodes(look)
+	lacksPods := w.noteNodes(look)
 	if unexported := look.Unexported(w.scope); len(unexported) > 0 {
 		w.unexported = unexported
 	}
@@ -198,8 +198,10 @@ func (w *Watch) Note(look *Look, services []*catalog.Service) {
 			s.callers = map[callerKey]*caller{}
 			s.servers = map[string]*server{}
 		}
-		for _, c := range s.callers {
-			c.open = 0
+		for key, c := range s.callers {
+			if key.source != Pod || !lacksPods {
+				c.open = 0
+			}
 			c.takers = 0
 		}
 		w.noteServers(s, look.At, isFirst)

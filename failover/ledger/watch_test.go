@@ -391,6 +391,20 @@ func TestAMasqueradedPodThatStaysIsNamed(t *testing.T) {
 	}
 }
 
+// A busy replica can miss the last look. The workload's other pods have arrived, so only the open connection keeps the drill from passing.
+func TestAMissingReportClosesNoConnectionOfAPod(t *testing.T) {
+	calls := func(list *arrivalspb.ArrivalList, now int) {
+		if now < hold-1 {
+			node(always)(list, now)
+			pod("west", longAgo, always, &arrivalspb.Client{Open: 1, HasSucceeded: true})(list, now)
+			pod("east", 2, always, &arrivalspb.Client{Requests: 10, HasSucceeded: true})(list, now)
+		}
+	}
+	if r := with(machines("west", "east"), calls).watch(hold).Result(); !slices.Equal(fatesOf(r), []Fate{Open}) {
+		t.Errorf("expected an open connection, found %v", fatesOf(r))
+	}
+}
+
 func TestAStandbyThatFallsSilentIsNamed(t *testing.T) {
 	losesEast := func(list *arrivalspb.ArrivalList, _ int) { list.ClientRegions = []string{"west"} }
 	d := with(machines("west"), inWest("10.3.0.100", 3), losesEast)

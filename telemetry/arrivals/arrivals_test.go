@@ -44,3 +44,14 @@ func TestCleanLimitsWhatMachinesSend(t *testing.T) {
 		t.Errorf("found the text %q", e.Blind)
 	}
 }
+
+func TestAMasqueradedCallerIsNamedByItsNode(t *testing.T) {
+	list := &arrivalspb.ArrivalList{
+		Endpoints: []*arrivalspb.Endpoint{{Service: "shop/web", Region: "east", Callers: []*arrivalspb.Caller{{Address: "192.168.0.1"}}}},
+		Nodes:     []*arrivalspb.Node{{Region: "west", Cluster: "west-1", Name: "n1", Addresses: []string{"192.168.0.1"}}},
+	}
+	Residents{}.name(list)
+	if who := CallsOf(list.Endpoints...)[0].Who(); who != "192.168.0.1 (node west-1/n1, or its pods)" {
+		t.Errorf("found %s", who)
+	}
+}

@@ -82,12 +82,12 @@ func (r Residents) Behind(c Call) []Resident {
 	})
 }
 
-// name names the callers that are pods, or whose address belongs to exactly one service.
+// name names the callers that are pods or nodes, or whose address belongs to exactly one service.
 func (r Residents) name(list *arrivalspb.ArrivalList) {
-	pods := nodesOf(list, r).pods
+	names := nodesOf(list, r).names
 	for _, c := range CallsOf(list.GetEndpoints()...) {
-		if pod := pods[r.hostOfCall(c)]; pod != nil {
-			c.Service = PodName(pod.Pod, pod.Caller)
+		if name := names[r.hostOfCall(c)]; name != "" {
+			c.Service = name
 		} else if behind := r.Behind(c); len(behind) == 1 {
 			c.Service = behind[0].Service.String()
 		}

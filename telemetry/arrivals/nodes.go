@@ -19,13 +19,13 @@ type Nodes struct {
 	HasDaemons map[string]bool
 	// relays has the addresses whose connections a daemon reports from the caller's side.
 	relays map[host]bool
-	// pods has the calls of the pod with each address.
-	pods map[host]*arrivalspb.Client
+	// names describes the pod or the node with each address.
+	names map[host]string
 }
 
 // nodesOf merges the lists of all replicas, each of which knows only the daemons that are connected to it.
 func nodesOf(list *arrivalspb.ArrivalList, r Residents) Nodes {
-	n := Nodes{Ages: map[string]time.Duration{}, relays: map[host]bool{}, pods: map[host]*arrivalspb.Client{}}
+	n := Nodes{Ages: map[string]time.Duration{}, relays: map[host]bool{}, names: map[host]string{}}
 	n.HasDaemons = map[string]bool{}
 	for _, node := range list.GetNodes() {
 		n.HasDaemons[node.Cluster] = n.HasDaemons[node.Cluster] || node.Name != ""
@@ -44,6 +44,9 @@ func nodesOf(list *arrivalspb.ArrivalList, r Residents) Nodes {
 		} else if !isKnown && node.Name != "" {
 			n.Ages[name] = -1
 		}
+		for _, address := range node.Addresses {
+			n.names[at(node.Region, address)] = "node " + name + ", or its pods"
+		}
 		relays := slices.Concat(node.Addresses, node.Pods)
 		if isEverywhere {
 			relays = append(relays, node.Gateways...)
@@ -55,7 +58,7 @@ func nodesOf(list *arrivalspb.ArrivalList, r Residents) Nodes {
 	for _, c := range list.GetPods() {
 		if c.Address != "" {
 			n.relays[at(c.ClientRegion, c.Address)] = true
-			n.pods[at(c.ClientRegion, c.Address)] = c
+			n.names[at(c.ClientRegion, c.Address)] = PodName(c.Pod, c.Caller)
 		}
 	}
 	return n

@@ -249,6 +249,10 @@ func clean(list *arrivalspb.ArrivalList) {
 		c.Caller = printable(c.Caller)
 		c.Pod = printable(c.Pod)
 	}
+	for _, n := range list.Nodes {
+		n.Cluster = printable(n.Cluster)
+		n.Name = printable(n.Name)
+	}
 	if len(list.Pods) > maxCallers { // without their ages, no node counts as watched
 		list.Pods = list.Pods[:maxCallers]
 		for _, n := range list.Nodes {

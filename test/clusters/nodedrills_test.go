@@ -4,13 +4,11 @@ package clusters
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/federator/federator/internal/lists"
-	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -45,17 +43,16 @@ func (s *darkShop) proveDrills() {
 	}
 	if out, err := s.commandLine(drill); err == nil || !strings.Contains(out, "verdict: failed") || !strings.Contains(out, "dark/keeper") {
 		s.Errorf("expected a failed drill that names the workload with a kept connection, found %v", err)
+		_, _ = s.commandLine("drill report -o json --context home") // for the log
 	}
 	s.succeeds("", "evacuate near --service dark/ledger --for 2m --context home")
-	for _, c := range []*cluster{s.near, s.home} {
-		eventually(s.T, 40*time.Second, "check to name the pod that stays, in "+c.name, func(ctx context.Context) error {
-			if out, _ := s.commandLine("check --context " + c.name); !strings.Contains(out, "(still-called)") || !strings.Contains(out, "dark/keeper") {
-				wait.For(ctx, 5*time.Second)
-				return errors.New("it does not")
-			}
-			return nil
-		})
-	}
+	s.until(s.home, "check to find the kept connection, in another region than its server", func(ctx context.Context) error {
+		out, _ := s.federator(ctx, "check", "--context", "home") // it finds problems
+		if !strings.Contains(out, "(still-called)") || !s.hasGateways && !strings.Contains(out, "or its pods) still calls") {
+			return fmt.Errorf("found %s", out)
+		}
+		return nil
+	})
 	s.succeeds("", "evacuate near --service dark/ledger --stop --context home")
 	follower.awaitAnswersOf(s.near)
 	closing := time.Now()
