@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"syscall"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -61,11 +62,18 @@ func (d *daemon) reportFlows(ctx context.Context) {
 	}
 	for cost := time.Duration(0); d.targets.awaitLook(ctx, cost); {
 		if isConnected, _ := d.targets.status(); isConnected {
-			began := time.Now()
+			before := cpuTime()
 			d.report(&nodespb.Report{Flows: d.look(f)})
-			cost = time.Since(began)
+			cost = cpuTime() - before
 		}
 	}
+}
+
+// cpuTime returns what the process has used. On a busy node a look takes much longer than it costs.
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for invalid arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 func (d *daemon) look(f *flows) *nodespb.Flows {

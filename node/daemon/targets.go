@@ -49,7 +49,7 @@ func (t *targets) follow(next *nodespb.Instructions) {
 	}
 }
 
-// awaitLook returns when the flows are due again, after a look that took some time. It returns false when ctx ends.
+// awaitLook returns when the flows are due again, after a look that cost some CPU time. It returns false when ctx ends.
 func (t *targets) awaitLook(ctx context.Context, cost time.Duration) bool {
 	looked := time.Now()
 	pause := min(max(cost*restFactor, minRest), maxRest)
