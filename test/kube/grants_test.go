@@ -29,12 +29,13 @@ type privilege struct {
 	// its kind before its name.
 	object                string
 	verb, resource, group string
-	// only is the name of the one object that it is for, "" if it is for all.
+	// only is the name of the first object that it is for, "" if it is for all.
 	only string
 }
 
 func privilegeOf(object string, r *rbacv1.PolicyRule, resource, verb string) privilege {
-	return privilege{object, verb, resource, r.APIGroups[0], strings.Join(r.ResourceNames, ",")}
+	first, _, _ := strings.Cut(strings.Join(r.ResourceNames, ","), ",")
+	return privilege{object, verb, resource, r.APIGroups[0], first}
 }
 
 // String is the privilege as check has it.
