@@ -115,7 +115,8 @@ func TestScopedEvacuationMovesItsShare(t *testing.T) {
 		},
 		{
 			name: "to a region with the weight 0",
-			in:   twoZones().policy(catalog.Policy{Weights: weights("us-west/a", 1, "us-west/b", 0, "eu-central", 0)}).evacuateScope("us-west", 30),
+			in: twoZones().policy(catalog.Policy{Weights: weights("us-west/a", 1, "us-west/b", 0, "eu-central", 0)}).
+				evacuateScope("us-west", 30),
 			want: []destination{
 				{Version: "checkout", Cluster: "eu-central-1", Zone: "a", Percent: 30},
 				{Version: "checkout", Cluster: "us-west-1", Zone: "a", Percent: 70},

@@ -3,6 +3,5 @@
 //	federator evacuate ──> Service ──> Raft ─┐
 //	Evacuation in Kubernetes ─> objectsync ──┴─> catalog (times it) ──> locality (applies it)
 //
-// The evacuation of all traffic from a whole region at once is a [catalog.Evacuation]. Any other is a
-// [catalog.ScopedEvacuation]. The response names the unreachable regions, which cannot follow it yet.
+// Each is stored as a [catalog.ScopedEvacuation]. The response names the unreachable regions, which cannot follow it yet.
 package evacuation

@@ -10,7 +10,8 @@ import (
 // SameExclusions reports whether both conditions exclude the same regions. If they do, only a
 // change of a service or of its policy can start a ramp.
 func SameExclusions(a, b *catalog.Conditions) bool {
-	return a.Region == b.Region && a.Isolated == b.Isolated && slices.Equal(outRegions(a), outRegions(b)) && maps.Equal(pathStates(a), pathStates(b))
+	return a.Region == b.Region && a.Isolated == b.Isolated &&
+		slices.Equal(outRegions(a), outRegions(b)) && maps.Equal(pathStates(a), pathStates(b))
 }
 
 // pathState is the part of a path that decides whether its region is excluded.

@@ -94,7 +94,8 @@ func shake(s *xdsserver.Server, luck *rand.Rand, addresses []string) {
 			Ramp:    oneOf(luck, new(second), new(catalog.Duration)), PanicThresholdPercent: new(oneOf[uint32](luck, 0, 50, 100)),
 		})
 	case 1:
-		s.Object(catalog.KindEvacuation, "west", oneOf[any](luck, nil, catalog.RegionEvacuation{Region: "west", Started: now, Duration: 600 * second}))
+		s.Object(catalog.KindEvacuation, "west", oneOf[any](luck, nil,
+			catalog.RegionEvacuation{Region: "west", Started: now, Duration: 600 * second}))
 	case 2:
 		s.Object(catalog.KindDrill, "d", oneOf[any](luck, nil, catalog.Drill{
 			ID: "d", Kind: catalog.DrillEvacuate, State: catalog.DrillRunning, Region: xdsserver.Region, Created: now, Begun: now,
