@@ -11,9 +11,12 @@ import (
 	"github.com/federator/federator/federation/ca/issuer"
 	"github.com/federator/federator/federation/ca/rotator"
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/kube"
 	"github.com/federator/federator/replica/diagnose"
 	"github.com/federator/federator/replica/policycheck"
+	"github.com/federator/federator/signals/health"
 )
 
 // facts collects from the components of a replica what status and check report. It implements [operator.Facts].
@@ -95,6 +98,17 @@ func (f facts) AddForCheck(v *diagnose.View) {
 	rotations := &rotator.Snapshot{CA: r.rotator.Status(), Fault: r.rotator.Fault(), Tainted: r.provenance.Findings()}
 	rotations.Roots = r.certs.Plan().Root.Listed()
 	v.Features = append(v.Features, rotations, bundles)
+}
+
+// vitals implements [health.Vitals].
+type vitals struct{ r *Replica }
+
+func (v vitals) LostRegions() []*pb.Problem { return v.r.operator.LostRegions() }
+
+func (v vitals) OwnRegion() health.OwnRegion {
+	leader, _ := v.r.region.Leader()
+	answers := func(other catalog.Replica) bool { return v.r.gossip.Alive(other.Name) }
+	return health.OwnRegion{Leader: leader, Answering: len(lists.Filter(v.r.members.Siblings(), answers))}
 }
 
 // missingPermissions returns the permissions that the Kubernetes API server denies to this replica. rights may be nil.

@@ -113,6 +113,7 @@ func (r *Replica) loops() []func(context.Context) error {
 		r.publisher.Run, r.follower.advanceClock, r.importer.Run, r.cache.Run, r.observer.Run, r.closeWatch.Run, r.serveClients,
 		func(ctx context.Context) error { return r.follower.run(ctx, r.gateways.Notify) },
 		func(ctx context.Context) error { return r.health.Run(ctx, r.operator.Examine) },
+		func(ctx context.Context) error { return r.health.FollowOutages(ctx, vitals{r}) },
 		func(ctx context.Context) error { return r.panics.Run(ctx, r.members.Self, r.catalog) },
 		// The process.
 		r.applyReloads, limitHeapGrowth,

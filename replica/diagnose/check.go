@@ -29,7 +29,7 @@ func (v *View) examine() []feature.Problem {
 	return slices.Concat(
 		feature.OfRegion(v.Self.Region).Cover(ofRegion),
 		feature.OfCluster(v.Self.Cluster).Cover(ofCluster),
-		v.checkUnregistered(), v.checkReach(), v.checkStreams(), v.checkRemoteReplicas(), v.checkClocks(), v.checkBuilds(),
+		v.checkUnregistered(), v.CheckReach(), v.checkStreams(), v.checkRemoteReplicas(), v.checkClocks(), v.checkBuilds(),
 		v.checkRegionTrust(), v.checkSignatures(), v.checkWrites(), v.checkLimits(),
 		v.checkSources(), v.checkLocalSources(), v.checkServices(), v.checkPanics(), v.checkEndpointAddresses(),
 		health.CheckTraffic(v.Traffic),

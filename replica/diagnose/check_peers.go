@@ -40,8 +40,8 @@ var (
 		problem.HiddenBy(problem.LostRegion))
 )
 
-// checkReach reports the unreachable regions. If all other regions are unreachable, it reports this region as isolated instead.
-func (v *View) checkReach() []feature.Problem {
+// CheckReach reports the unreachable regions. If all other regions are unreachable, it reports this region as isolated instead.
+func (v *View) CheckReach() []feature.Problem {
 	if v.Conditions.Isolated {
 		return []feature.Problem{v.isolatedProblem()}
 	}

@@ -205,7 +205,7 @@ func TestAdviceForLostAuthorityStartsWithTakeover(t *testing.T) {
 	lost := v.region("asia-east")
 	lost.Authority = true
 	lost.Reach = catalog.Out
-	if found := v.checkReach(); len(found) != 1 ||
+	if found := v.CheckReach(); len(found) != 1 ||
 		!strings.Contains(found[0].Action, "federator ca takeover --key-file RECOVERY-KEY, and then federator region delete asia-east") {
 		t.Errorf("expected the advice to take over before removing the region, found %v", found)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/replica/diagnose"
@@ -55,6 +56,14 @@ func (s *Server) examine(ctx context.Context, handshakeInterval time.Duration) *
 	e := v.Examine(ctx, reports)
 	e.Began = began
 	return e
+}
+
+// LostRegions returns the problems of unreachable regions, without asking any other replica.
+func (s *Server) LostRegions() []*pb.Problem {
+	v := s.briefSnapshot(s.Catalog.Services())
+	v.Trust = s.Trust.List() // a region that was removed gets other advice
+	v.CountServices()
+	return feature.Visible(v.CheckReach(), v.Now)
 }
 
 // CheckLocal returns the problems that this replica finds by itself, for another replica of

@@ -6,5 +6,5 @@
 // and the health of endpoints. It is cheap to read, so a failure shows before the next examination.
 //
 // A [Monitor] shares one result among all callers. While nobody asks, it runs the checks at a slow pace, for its
-// metrics and its history of problems.
+// metrics and its history of problems, and faster during an outage.
 package health

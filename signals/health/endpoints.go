@@ -48,13 +48,15 @@ func (e endpoints) plus(o endpoints) endpoints {
 	return endpoints{e.total + o.total, e.serving + o.serving, e.failing + o.failing, e.unchecked + o.unchecked, e.stale + o.stale}
 }
 
+func (e endpoints) isDown() bool { return e.serving == 0 && e.unchecked < e.total }
+
 // judge returns the worst thing about the endpoints.
 func (e endpoints) judge() Reason {
 	because := func(level Level, n int, what string) Reason {
 		return Reason{Level: level, Text: fmt.Sprintf("%s: %d of %d", what, n, e.total)}
 	}
 	switch {
-	case e.serving == 0 && e.unchecked < e.total:
+	case e.isDown():
 		return Reason{Level: Unhealthy, Text: "no endpoint is healthy"}
 	case e.failing > 0:
 		return because(Degraded, e.failing, "endpoints that are not healthy")

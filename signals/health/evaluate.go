@@ -16,6 +16,8 @@ type Input struct {
 	Now time.Time
 	// Examination is the latest one, or nil.
 	Examination *Examination
+	// LostRegions are the problems that are shown without a current examination.
+	LostRegions []*pb.Problem
 	Conditions  *catalog.Conditions
 	Services    []*catalog.Service
 }
@@ -36,20 +38,19 @@ func Evaluate(in Input) *Result {
 	}
 	switch e := in.Examination; {
 	case e == nil:
-		r.setUnchecked("the checks have not finished yet")
+		r.setUnchecked("the checks have not finished yet", in.LostRegions)
 	case in.Now.Sub(e.Began) >= MaxAge:
-		r.setUnchecked("the checks have not finished, and their last result is too old")
-	default:
-		r.addProblems(e)
+		r.setUnchecked("the checks have not finished, and their last result is too old", in.LostRegions)
 	}
+	r.addProblems(r.Examination)
 	r.addRegions(in.Conditions, regions)
 	byCluster := r.addServices(in)
 	r.addClusters(in.Conditions, clusters, byCluster)
 	return r
 }
 
-func (r *Result) setUnchecked(why string) {
-	r.Examination = &Examination{}
+func (r *Result) setUnchecked(why string, lost []*pb.Problem) {
+	r.Examination = new(Examination).withLosses(lost)
 	r.unchecked = Reason{Level: Unknown, Text: why}
 	r.Federation = r.Federation.With(r.unchecked)
 }

@@ -15,7 +15,7 @@ const maxOpen, maxCleared = 250, 250
 type Episode struct {
 	// Problem is its latest description at its worst severity. It must not be changed.
 	Problem *pb.Problem
-	// Opened and Cleared are the times of the first checks that found it, and that no longer did. Cleared is zero while it is open.
+	// Opened and Cleared are when it was first found, and when it no longer was. Cleared is zero while it is open.
 	Opened, Cleared time.Time
 }
 
@@ -45,8 +45,8 @@ type history struct {
 	cleared []Episode // the latest last
 }
 
-// note compares the open problems with the warnings and errors of an examination.
-func (h *history) note(e *Examination, problems []*pb.Problem) {
+// note compares the open problems with the warnings and errors that exist now.
+func (h *history) note(now time.Time, problems []*pb.Problem) {
 	found := make(map[problemID]*pb.Problem, len(problems))
 	for _, p := range problems {
 		found[idOf(p)] = p
@@ -55,7 +55,7 @@ func (h *history) note(e *Examination, problems []*pb.Problem) {
 	for _, episode := range h.open {
 		p := found[idOf(episode.Problem)]
 		if p == nil {
-			episode.Cleared = e.Began
+			episode.Cleared = now
 			h.cleared = append(h.cleared, episode)
 			continue
 		}
@@ -67,7 +67,7 @@ func (h *history) note(e *Examination, problems []*pb.Problem) {
 	}
 	for _, p := range problems {
 		if found[idOf(p)] != nil && len(open) < maxOpen {
-			open = append(open, Episode{Problem: p, Opened: e.Began})
+			open = append(open, Episode{Problem: p, Opened: now})
 		}
 	}
 	h.open = open

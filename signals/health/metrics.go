@@ -19,7 +19,7 @@ const maxNamedSeries = 1000
 func (m *Monitor) Collector() prometheus.Collector {
 	var descs scrape.Descs
 	current := descs.NewDesc("federator_health_current",
-		"1 while the checks have a result from the last 30 s. Otherwise no problems are exported, and nothing is healthy.", nil)
+		"1 while the checks have a result from the last 30 s. Otherwise the only problems are lost regions, and nothing is healthy.", nil)
 	federation := descs.NewDesc("federator_health",
 		"1 for the health of the federation, and 0 for the other levels: healthy, unknown, degraded or unhealthy.",
 		[]string{"level"})

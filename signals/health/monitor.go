@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -24,6 +25,8 @@ const (
 	maxScrapedPause = 15 * time.Second
 	maxIdlePause    = 5 * time.Minute
 	scrapedFor      = 10 * time.Minute
+	// The pause is as short for disturbedFor after an outage has begun or ended.
+	disturbedFor = time.Minute
 	// idlePoll is how often the monitor looks whether that pause is over. A poll may be early by idleSlack.
 	idlePoll, idleSlack = 5 * time.Second, time.Second
 
@@ -54,6 +57,10 @@ type Monitor struct {
 	took [2]time.Duration
 	// unexamined and unevaluated are true if the catalog has changed since then.
 	unexamined, unevaluated bool
+
+	// lost are the problems of lost regions at lostAt, and disturbed is when an outage last began or ended.
+	lost              []*pb.Problem
+	lostAt, disturbed time.Time
 
 	result       *Result
 	evaluated    time.Time
@@ -142,8 +149,8 @@ func (m *Monitor) latest() *Result {
 // Record returns the health according to an examination that the caller has made, and shares it with the others.
 func (m *Monitor) Record(e *Examination) *Result {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	m.keep(e)
-	m.mu.Unlock()
 	return m.evaluate(e)
 }
 
@@ -169,7 +176,7 @@ func (m *Monitor) request() (finished <-chan struct{}, limit time.Duration) {
 // idlePause is the time between the checks that nobody has asked for. The caller must hold the lock.
 func (m *Monitor) idlePause() time.Duration {
 	longest := maxIdlePause
-	if time.Since(m.scraped) < scrapedFor {
+	if time.Since(m.scraped) < scrapedFor || time.Since(m.disturbed) < disturbedFor {
 		longest = maxScrapedPause
 	}
 	return min(max(idleFactor*min(m.took[0], m.took[1]), minIdlePause), longest) - idleSlack
@@ -199,12 +206,24 @@ func (m *Monitor) noteChanges() {
 func (m *Monitor) keep(e *Examination) {
 	if m.examination == nil || !e.Began.Before(m.examination.Began) {
 		m.examination, m.result = e, nil
-		problems := e.warningsAndErrors()
-		m.history.note(e, problems)
-		m.log.note(e, problems)
+		m.record(e, e.Began)
 	}
 }
 
+// record notes in the history and in the log which problems exist at a time. The caller must hold the lock.
+func (m *Monitor) record(e *Examination, at time.Time) {
+	problems := m.withLatestLosses(e).warningsAndErrors()
+	m.history.note(at, problems)
+	m.log.note(at, len(e.Regions)+e.ReplicaCount, problems)
+}
+
+// evaluate returns the health according to an examination, which may be nil. The caller must hold the lock.
 func (m *Monitor) evaluate(e *Examination) *Result {
-	return Evaluate(Input{Now: time.Now(), Examination: e, Conditions: m.catalog.Conditions(), Services: m.catalog.Services()})
+	return Evaluate(Input{
+		Now:         time.Now(),
+		Examination: m.withLatestLosses(e),
+		LostRegions: m.lost,
+		Conditions:  m.catalog.Conditions(),
+		Services:    m.catalog.Services(),
+	})
 }

@@ -64,10 +64,8 @@ func newProblemLog(log *slog.Logger) *problemLog {
 	}
 }
 
-// note logs how the warnings and errors of an examination, the most urgent first, differ from the earlier ones.
-func (l *problemLog) note(e *Examination, problems []*pb.Problem) {
-	now := e.Began
-	members := len(e.Regions) + e.ReplicaCount
+// note logs how the warnings and errors, the most urgent first, differ from the earlier ones. members counts regions and replicas.
+func (l *problemLog) note(now time.Time, members int, problems []*pb.Problem) {
 	if members > l.members {
 		l.settled = now.Add(settleTime)
 	}

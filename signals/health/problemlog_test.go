@@ -37,7 +37,7 @@ func newLoggedChecks() *loggedChecks {
 // findFor finds the same problems every ten seconds.
 func (c *loggedChecks) findFor(d time.Duration, problems ...*pb.Problem) {
 	for end := c.now.Add(d); c.now.Before(end); c.now = c.now.Add(10 * time.Second) {
-		c.log.note(&Examination{Began: c.now, ReplicaCount: c.replicas}, problems)
+		c.log.note(c.now, c.replicas, problems)
 	}
 }
 

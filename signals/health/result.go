@@ -11,7 +11,7 @@ type Result struct {
 	Federation Health
 	// ServicesByLevel counts the exported services.
 	ServicesByLevel [Unhealthy + 1]int
-	// Examination is the one that the result rests on. It is empty if there is no current one.
+	// Examination is the one that the result rests on. It has only the lost regions if there is no current one.
 	Examination *Examination
 
 	// unchecked applies to every part. It is zero if there is a current examination.

@@ -104,9 +104,9 @@ func LeaksGoroutines() Mutant {
 // OverlooksSilence makes check blind for regions that do not answer.
 func OverlooksSilence() Mutant {
 	return Mutant{
-		Name: "overlooks-silence", File: "replica/diagnose/examinations.go",
-		Old: "v.checkReach()",
-		New: "mutantOr(MUTATED, nil, v.checkReach())",
+		Name: "overlooks-silence", File: "replica/diagnose/check.go",
+		Old: "v.CheckReach()",
+		New: "mutantOr(MUTATED, nil, v.CheckReach())",
 		Why: "check does not look at silent regions, so that a lost region goes unnamed",
 	}
 }

@@ -29,6 +29,7 @@ export function historyCard(page) {
   return card({title: 'History of problems', id: 'history', hint: episodes.length > 0 && hint},
     episodes.length > 0 ? folded(episodes, 10, some => h('ul.episodes', some.map(row)))
       : note('This replica has seen none in the last hour.'),
+    note('Outages of regions, replicas and services are followed all the time. Other short problems can fall between two checks.'),
     history.omitted > 0 && note(`${plural(history.omitted, 'older problem')} cannot be shown.`));
 }
 

@@ -30,7 +30,7 @@ function findings(page, {problems, checked, health}) {
   const bySeverity = Map.groupBy(problems, p => p.problem.severity);
   const counts = Object.fromEntries([...bySeverity].map(([severity, found]) => [severity, found.length]));
   return [
-    problems.length ? h('div.row', severityBadges(counts)) : noProblems(page, checked, health),
+    problems.length && checked.length ? h('div.row', severityBadges(counts)) : noProblems(page, checked, health),
     problemCards(page, problems.slice(0, MAX_SHOWN)),
     problems.length > MAX_SHOWN && h('div', h('p.note', `Only the first ${MAX_SHOWN} are shown. To see all, run:`), command('federator check')),
     checked.length > 0 && h('details', h('summary', 'What was checked'), h('div.row', checked.map(name => tag(name)))),
