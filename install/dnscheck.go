@@ -116,7 +116,8 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 	case outdated && hasAnyRule:
 		note(warning, "a forwarding rule that differs from the one that federator writes", install+" again")
 	case f.needsNodeLocalRule() && !f.lookup.resolved:
-		l.note(info, codeDNSNodeLocal, "pods that send their DNS queries to CoreDNS", "pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])
+		l.note(info, codeDNSNodeLocal, "pods that send their DNS queries to CoreDNS",
+			"pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])
 	}
 }
 

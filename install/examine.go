@@ -121,7 +121,8 @@ func Examine(f *Facts) []*pb.Problem {
 	l.examine(f, f.features...)
 	l.examine(f, &f.ingress)
 	if !f.Disruptions {
-		l.note(warning, codeNoDisruptionBudget, "PodDisruptionBudget federator", "none, so a node drain can break the region's quorum", f.at().Reinstall())
+		l.note(warning, codeNoDisruptionBudget, "PodDisruptionBudget federator",
+			"none, so a node drain can break the region's quorum", f.at().Reinstall())
 	}
 	f.DNS.examine(l, f.at(), f.Agent.GetZone())
 	return l.problems

@@ -171,7 +171,8 @@ func (g *gatewayFacts) examine(l *problemList, replicas int, at installed.Target
 	switch {
 	case g.hostPort: // needs no load balancer
 	case !g.hasBalancer:
-		l.note(severe, codeNoBalancer, "Service "+gatewayName+" of type LoadBalancer", "none, so other networks cannot reach the gateways", at.Reinstall())
+		l.note(severe, codeNoBalancer, "Service "+gatewayName+" of type LoadBalancer",
+			"none, so other networks cannot reach the gateways", at.Reinstall())
 	case g.balancerLacks != "":
 		l.note(severe, codeBalancerPending, "Service "+gatewayName+" with an external address", "its load balancer has yet to "+g.balancerLacks,
 			"see "+at.KubectlInNamespace("describe service "+gatewayName)+"; a cluster without a load balancer controller needs "+at.ExposeSetting("hostport"))

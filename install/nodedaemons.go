@@ -108,12 +108,12 @@ func disconnectedBy(log []byte) (cause string) {
 // Examine implements [installed.Snapshot].
 func (d *nodeDaemons) Examine(facts *installed.Facts) []feature.Problem {
 	const expected = "a working pod of the DaemonSet " + kubenames.NodeDaemon + " on every node"
-	var e feature.Problems
+	var out feature.Problems
 	switch {
 	case apierrors.IsNotFound(d.unseen):
-		e.Note(warning, codeNodeDaemon, expected, "no such DaemonSet", facts.Reinstall())
+		out.Note(warning, codeNodeDaemon, expected, "no such DaemonSet", facts.Reinstall())
 	case d.unseen != nil:
-		e.Note(warning, codeNodeDaemon, expected, "that could not be checked: "+d.unseen.Error(), "use an administrator's context")
+		out.Note(warning, codeNodeDaemon, expected, "that could not be checked: "+d.unseen.Error(), "use an administrator's context")
 	}
 	system := facts.In(kubenames.NodeDaemonNamespace)
 	byFault := map[[2]string][]string{}
@@ -125,9 +125,9 @@ func (d *nodeDaemons) Examine(facts *installed.Facts) []feature.Problem {
 	}
 	faults := slices.SortedFunc(maps.Keys(byFault), func(a, b [2]string) int { return cmp.Compare(a[0], b[0]) })
 	for _, fault := range faults[:min(len(faults), installed.MaxProblems)] {
-		e.Note(warning, codeNodeDaemon, expected, "on "+brief.List(byFault[fault], installed.MaxNamed)+", "+fault[0], fault[1])
+		out.Note(warning, codeNodeDaemon, expected, "on "+brief.List(byFault[fault], installed.MaxNamed)+", "+fault[0], fault[1])
 	}
-	return e
+	return out
 }
 
 // faultOf says why the daemon does not work on a node, and what to do. Both are empty if it does.

@@ -164,9 +164,9 @@ func lookAtRoutes(ctx context.Context, c *laptop.Cluster) (f routeFacts) {
 
 // Examine reports these problems. The replicas' own checks cannot, because a rejected object never reaches the federation.
 func (f routeFacts) Examine(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	if names := f.withoutAPI; len(names) > 0 {
-		e.Note(warning, codeGatewayCRDs, "the CustomResourceDefinitions of the Gateway API",
+		out.Note(warning, codeGatewayCRDs, "the CustomResourceDefinitions of the Gateway API",
 			"none, although these ServiceExports opt in to routes: "+brief.List(names, installed.MaxNamed),
 			"install the Gateway API's standard channel, version 1.1 or later (docs/mesh/routes.md)")
 	}
@@ -177,16 +177,17 @@ func (f routeFacts) Examine(facts *installed.Facts) []feature.Problem {
 		if protects(kind) {
 			severity = feature.Error
 		}
-		e.Note(severity, codeNotAccepted, fmt.Sprintf("%s/%s/%s to be accepted", kind, o.namespace, o.name), o.why,
+		out.Note(severity, codeNotAccepted, fmt.Sprintf("%s/%s/%s to be accepted", kind, o.namespace, o.name), o.why,
 			"correct the object; see "+facts.Kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
 	}
 	if more := len(f.rejected) - maxReported; more > 0 {
-		e.Note(warning, codeNotAccepted, "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more), "correct those above, and run the check again")
+		out.Note(warning, codeNotAccepted, "all routes and policies to be accepted", fmt.Sprintf("%d more that are not", more),
+			"correct those above, and run the check again")
 	}
 	for _, o := range f.overruled[:min(len(f.overruled), maxReported)] {
 		kind, _, _ := strings.Cut(o.resource, ".")
-		e.Note(warning, codeOverruled, fmt.Sprintf("all rules of %s/%s/%s to apply", kind, o.namespace, o.name), o.why,
+		out.Note(warning, codeOverruled, fmt.Sprintf("all rules of %s/%s/%s to apply", kind, o.namespace, o.name), o.why,
 			"remove the rule, or ask an admin to allow those calls; see "+facts.Kubectl(fmt.Sprintf("-n %s describe %s %s", o.namespace, o.resource, o.name)))
 	}
-	return e
+	return out
 }

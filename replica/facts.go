@@ -28,11 +28,9 @@ type facts struct {
 
 func newFacts(r *Replica) facts {
 	return facts{
-		Diagnostics: &diagnose.Diagnostics{
-			Members: r.members, Peers: r.peers, Alive: r.gossip.Alive, Publisher: r.publisher, Panics: &r.panics, Features: r.features,
-		},
-		r:         r,
-		servesDNS: len(r.cfg.Listen.DNS) > 0 || r.info.Replica.DNSAddress != "",
+		Diagnostics: &diagnose.Diagnostics{Members: r.members, Peers: r.peers, Alive: r.gossip.Alive, Features: r.features},
+		r:           r,
+		servesDNS:   len(r.cfg.Listen.DNS) > 0 || r.info.Replica.DNSAddress != "",
 	}
 }
 
@@ -89,8 +87,8 @@ func (f facts) AddForCheck(v *diagnose.View) {
 	v.ProbeFaultSince, v.ProbeFault = r.probeFault.current()
 	v.Traffic = r.traffic()
 	v.UnregisteredRegions = r.rotator.UnregisteredRegions()
-	v.Sources = f.Sources()
-	v.Panics = f.ServicesInPanic()
+	v.Sources = r.publisher.SourceProblems()
+	v.Panics = r.panics.Current(r.members.Self, r.catalog, time.Now())
 	bundles := &federatedbundles.Snapshot{}
 	if r.endpoint != nil {
 		bundles.EndpointFault = r.endpoint.Fault()

@@ -130,18 +130,18 @@ func (s *Snapshot) gatewayNames() string {
 
 // Examine reports what keeps Gateways from running.
 func (s *Snapshot) Examine(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	if !s.Enabled {
 		if len(s.gateways) > 0 {
-			e.Note(feature.Warning, codeIngressDisabled, "a controller for the Gateways "+s.gatewayNames(),
+			out.Note(feature.Warning, codeIngressDisabled, "a controller for the Gateways "+s.gatewayNames(),
 				"this installation has no ingress",
 				facts.ViaChart("ingress.enabled=true", "run "+facts.Federator("install", "--ingress")))
 		}
-		return e
+		return out
 	}
-	s.examineKinds(&e, facts)
+	s.examineKinds(&out, facts)
 	if s.ControllerLacks != "" {
-		e.Note(feature.Error, codeIngressController, "a ready ingress controller",
+		out.Note(feature.Error, codeIngressController, "a ready ingress controller",
 			s.ControllerLacks+"; running Gateways keep working, but no certificate is renewed, and a replica that restarts serves no Gateway",
 			"see "+facts.KubectlInNamespace("logs deployment/"+ingress.ComponentName))
 	}
@@ -152,16 +152,16 @@ func (s *Snapshot) Examine(facts *installed.Facts) []feature.Problem {
 			continue
 		}
 		listed++
-		e.Note(feature.Warning, codeGatewayNotProgrammed, "Gateway "+g.Namespace+"/"+g.Name+" to be programmed", reason,
+		out.Note(feature.Warning, codeGatewayNotProgrammed, "Gateway "+g.Namespace+"/"+g.Name+" to be programmed", reason,
 			"see "+facts.Kubectl("-n "+g.Namespace+" describe gateways."+gateway.GroupName+" "+g.Name))
 	}
-	return e
+	return out
 }
 
-func (s *Snapshot) examineKinds(e *feature.Problems, facts *installed.Facts) {
+func (s *Snapshot) examineKinds(out *feature.Problems, facts *installed.Facts) {
 	missing := slices.DeleteFunc(slices.Clone(s.MissingKinds), func(resource string) bool { return resource == edgepolicy.Plural })
 	if len(missing) < len(s.MissingKinds) {
-		e.Note(feature.Error, codeIngressCRDs, "the CustomResourceDefinition of EdgePolicy",
+		out.Note(feature.Error, codeIngressCRDs, "the CustomResourceDefinition of EdgePolicy",
 			"none, so a replica that starts serves no Gateway",
 			facts.ViaChart("crds.federator=true", "run "+facts.Federator("install", "")))
 	}
@@ -170,7 +170,7 @@ func (s *Snapshot) examineKinds(e *feature.Problems, facts *installed.Facts) {
 		severity = feature.Warning
 	}
 	if len(missing) > 0 {
-		e.Note(severity, codeIngressCRDs, "the CustomResourceDefinitions of the Gateway API",
+		out.Note(severity, codeIngressCRDs, "the CustomResourceDefinitions of the Gateway API",
 			"no current version of "+strings.Join(missing, ", "),
 			"to use these kinds, install the Gateway API's standard channel (docs/ingress/set-up.md); no restart is needed")
 	}
@@ -196,11 +196,11 @@ func whyNotProgrammed(g *gateway.Gateway) string {
 
 // ExamineRemoval names the Gateways that would lose their controller.
 func (s *Snapshot) ExamineRemoval() []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	if s.Enabled && len(s.gateways) > 0 {
-		e.Note(feature.Warning, codeIngressInUse, "no Gateways of federator",
+		out.Note(feature.Warning, codeIngressInUse, "no Gateways of federator",
 			s.gatewayNames()+"; their pods and load balancers remain, but follow no change, and a pod that restarts serves nothing",
 			"move their traffic, and then delete the Gateways, which deletes their Deployments and Services")
 	}
-	return e
+	return out
 }

@@ -93,26 +93,26 @@ func LookAtHeld(ctx context.Context, c *laptop.Cluster) installed.Snapshot {
 
 // Examine prints the patch for each of them.
 func (all held) Examine(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	for _, s := range all[:min(len(all), installed.MaxProblems)] {
 		patch := fmt.Sprintf(`patch service %s -p '{"spec":{"selector":{%q:null}}}'`, s.Name, keptname.Key)
-		e.Note(feature.Error, codeHeld, fmt.Sprintf("Service %s/%s to follow its pods", s.Namespace, s.Name),
+		out.Note(feature.Error, codeHeld, fmt.Sprintf("Service %s/%s to follow its pods", s.Namespace, s.Name),
 			"its selector has the key "+keptname.Key+", and no replica is ready",
 			facts.In(s.Namespace).KubectlInNamespace(patch)+"\nor for all names, with their added endpoints: "+facts.Federator("names release", ""))
 	}
-	return e
+	return out
 }
 
 // Examine reports the names that are not kept as their exports ask.
 func (all requests) Examine(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	for _, x := range all.unconfirmed {
 		export := "export " + x.name + " -n " + x.namespace
 		confirm := "--keep-name"
 		if x.form == string(catalog.KeptFull) { // the flag alone would change the form
 			confirm += "=full"
 		}
-		e.Note(feature.Warning, codeSharesData, fmt.Sprintf("the name of Service %s/%s to lead only to its own data", x.namespace, x.name),
+		out.Note(feature.Warning, codeSharesData, fmt.Sprintf("the name of Service %s/%s to lead only to its own data", x.namespace, x.name),
 			"it also leads to other clusters, and "+x.why,
 			"run "+facts.Federator(export, "--keep-name=off")+"; if all clusters have the same data, confirm that with "+confirm+" instead")
 	}
@@ -133,9 +133,9 @@ func (all requests) Examine(facts *installed.Facts) []feature.Problem {
 		if found != nil && found.Reason == keptname.ReasonForbidden {
 			severity = feature.Error
 		}
-		e.Note(severity, codeNotKept,
+		out.Note(severity, codeNotKept,
 			fmt.Sprintf("the name of Service %s/%s to be kept in the form %.20q", x.Namespace, x.Name, x.Annotations[keptname.Annotation]),
 			why, action)
 	}
-	return e
+	return out
 }

@@ -51,15 +51,15 @@ func LookAtDependents(ctx context.Context, c *laptop.Cluster) installed.Snapshot
 func (d *dependentNames) Examine(*installed.Facts) []feature.Problem {
 	const expected = "no Service name that works only with federator"
 	const action = "first give each of these Services a selector that matches ready pods"
-	var e feature.Problems
+	var out feature.Problems
 	if len(d.names) > 0 {
-		e.Note(feature.Warning, codeNeeded, expected, "these names will stop working: "+strings.Join(d.names, ", "), action)
+		out.Note(feature.Warning, codeNeeded, expected, "these names will stop working: "+strings.Join(d.names, ", "), action)
 	}
 	if d.unseen != nil {
-		e.Note(feature.Warning, codeNeeded, expected, "they cannot be listed: "+d.unseen.Error(),
+		out.Note(feature.Warning, codeNeeded, expected, "they cannot be listed: "+d.unseen.Error(),
 			"look for ServiceExports with the annotation "+keptname.Annotation+", and "+action)
 	}
-	return e
+	return out
 }
 
 // Remaining describes what federator has added to kept names. It is empty if nothing is found.

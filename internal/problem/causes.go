@@ -51,8 +51,10 @@ var (
 	FlappingEndpoint = Cause{Codes: []string{"endpoint-flapping"}, Link: SameService}
 	// FailingServers say which servers of a service fail.
 	FailingServers = Cause{
-		Codes: []string{"no-healthy-endpoint", "service-lost", "check-never-passed", "all-in-maintenance", "endpoint-flapping", "endpoint-failing"},
-		Link:  ServesCalls,
+		Codes: []string{
+			"no-healthy-endpoint", "service-lost", "check-never-passed", "all-in-maintenance", "endpoint-flapping", "endpoint-failing",
+		},
+		Link: ServesCalls,
 	}
 	// FailedCalls are all causes of what the callers of a service see.
 	FailedCalls = []Cause{

@@ -93,40 +93,40 @@ func (t Target) AdaptAdvice(problems []*pb.Problem) {
 
 // ExamineInstall refuses to install over a Helm installation.
 func (t Target) ExamineInstall() []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	if t.Helm {
-		e.Note(feature.Error, codeHelm, "an installation that this command may change", t.helmOwner(),
+		out.Note(feature.Error, codeHelm, "an installation that this command may change", t.helmOwner(),
 			"change the chart's values, and run helm upgrade or sync your GitOps application; see docs/install/helm.md")
 	}
-	return e
+	return out
 }
 
 // ExamineUninstall refuses to delete a Helm installation.
 func (t Target) ExamineUninstall() []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	if !t.Helm {
-		return e
+		return out
 	}
 	remove := "delete the GitOps application"
 	if t.HelmRelease != "" {
 		remove = "helm uninstall " + t.HelmRelease + " --kube-context " + t.Context + " --namespace " + t.Namespace +
 			", or delete its HelmRelease"
 	}
-	e.Note(feature.Error, codeHelm, "an installation that this command may delete", t.helmOwner(),
+	out.Note(feature.Error, codeHelm, "an installation that this command may delete", t.helmOwner(),
 		"1. if the cluster is linked to others: "+t.Federator("unlink", "--from CLUSTER")+"\n2. "+remove+
 			"\n3. to delete the namespace, the disks and the imports: "+t.Federator("uninstall", "--force"))
-	return e
+	return out
 }
 
 // ExamineStop warns that Helm would start the replicas again after they were stopped.
 func (t Target) ExamineStop(replicas int) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	if t.Helm && replicas > 0 {
-		e.Note(feature.Warning, codeHelm, "replicas that stay stopped",
+		out.Note(feature.Warning, codeHelm, "replicas that stay stopped",
 			t.helmOwner()+", so an upgrade or a GitOps sync would start them again",
 			"suspend automatic syncing first, and uninstall the release afterwards; see docs/install/helm.md")
 	}
-	return e
+	return out
 }
 
 // DiscardVolumes returns how to delete the volumes of an earlier installation.

@@ -4,10 +4,7 @@
 package withheld
 
 import (
-	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -26,30 +23,18 @@ type Log struct {
 	HasIP        func(catalog.ServiceName) bool
 	HasNamespace func(string) bool
 
-	mu    sync.Mutex
-	asked map[catalog.ServiceName]time.Time
+	asked feature.Recent[catalog.ServiceName]
 }
 
 // Note records a query for a service of the catalog.
-func (l *Log) Note(name catalog.ServiceName) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.asked == nil {
-		l.asked = map[catalog.ServiceName]time.Time{}
-	}
-	l.asked[name] = time.Now()
-}
+func (l *Log) Note(name catalog.ServiceName) { l.asked.Note(name, time.Now(), reportFor) }
 
 // Snapshot returns the services that were queried recently, and still have no clusterset IP.
 func (l *Log) Snapshot() feature.Snapshot {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	maps.DeleteFunc(l.asked, func(name catalog.ServiceName, at time.Time) bool { return time.Since(at) > reportFor || l.HasIP(name) })
 	var s Snapshot
-	for name := range l.asked {
+	for _, name := range slices.DeleteFunc(l.asked.Current(time.Now()), l.HasIP) {
 		s = append(s, Service{Name: name, HasNamespace: l.HasNamespace(name.Namespace)})
 	}
-	slices.SortFunc(s, func(a, b Service) int { return strings.Compare(a.Name.String(), b.Name.String()) })
 	return s
 }
 

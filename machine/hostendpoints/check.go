@@ -18,21 +18,14 @@ var codeHostNameUnresolved = problem.Services.Declare("host-name-unresolved", pr
 func Feature(applied *Applied, file *Source) feature.Feature {
 	return feature.Feature{
 		Run:      []func(context.Context) error{applied.Run},
-		Snapshot: func() feature.Snapshot { return snapshot{applied, file} },
+		Snapshot: feature.Check(func(*feature.Facts) []feature.Problem { return examine(applied, file) }).Snapshot,
 	}
 }
 
-// snapshot reads the answers only when it is examined, because the status does not need them.
-type snapshot struct {
-	applied *Applied
-	file    *Source
-}
-
-// Examine implements [feature.Snapshot].
-func (s snapshot) Examine(*feature.Facts) (out []feature.Problem) {
-	examine := func(sets []*catalog.EndpointSet, names *lookup.Tracker) {
+func examine(applied *Applied, file *Source) (out []feature.Problem) {
+	add := func(sets []*catalog.EndpointSet, names *lookup.Tracker) {
 		for _, set := range sets {
-			published := s.applied.catalog.Set(s.applied.self.Region, set.SetKey)
+			published := applied.catalog.Set(applied.self.Region, set.SetKey)
 			for _, name := range hostnames.Names(set) {
 				if status := names.Status(name); status.Known && len(status.Addresses) == 0 {
 					out = append(out, Unresolved(set.SetKey, name, status, len(hostnames.Addresses(published, name))))
@@ -40,9 +33,9 @@ func (s snapshot) Examine(*feature.Facts) (out []feature.Problem) {
 			}
 		}
 	}
-	examine(s.applied.sets(), s.applied.names)
-	if s.file != nil {
-		examine(s.file.sets(), s.file.names)
+	add(applied.sets(), applied.names)
+	if file != nil {
+		add(file.sets(), file.names)
 	}
 	return out
 }

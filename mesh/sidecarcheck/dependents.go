@@ -102,7 +102,7 @@ func hasPodCertificate(v corev1.Volume) bool {
 
 // Examine names the workloads that stop working without the cluster's replicas.
 func (s *dependentFacts) Examine(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	const expected = "no workloads that depend on federator"
 	var names, steps []string
 	for _, d := range s.all {
@@ -114,13 +114,13 @@ func (s *dependentFacts) Examine(facts *installed.Facts) []feature.Problem {
 		steps = append(steps, step)
 	}
 	if len(names) > 0 {
-		e.Note(feature.Warning, codeMeshed, expected,
+		out.Note(feature.Warning, codeMeshed, expected,
 			fmt.Sprintf("%s; their certificates will expire, and their pods will not start again", brief.List(names, installed.MaxNamed)),
 			"detach them first:\n"+strings.Join(steps, "\n"))
 	}
 	if s.unseen != "" {
-		e.Note(feature.Warning, codeMeshed, expected, "they cannot all be listed: "+s.unseen,
+		out.Note(feature.Warning, codeMeshed, expected, "they cannot all be listed: "+s.unseen,
 			"detach each meshed workload first, or its pods will not start again: "+facts.Federator("mesh NAME -n NAMESPACE", "--delete"))
 	}
-	return e
+	return out
 }

@@ -74,14 +74,14 @@ func gapsIn(log []byte) []capture.Gap {
 	return slices.DeleteFunc(capture.AllGaps(), func(gap capture.Gap) bool { return !lacks[gap.Lacks] })
 }
 
-func (in *injectionFacts) examineGaps(e *feature.Problems) {
+func (in *injectionFacts) examineGaps(out *feature.Problems) {
 	for _, kernel := range in.gaps {
 		for _, gap := range kernel.gaps {
 			severity, action := feature.Warning, "use a kernel that has it, and then replace the pods; mTLS and access policies work without it"
 			if gap.Minor {
 				severity, action = feature.Info, "no action is needed, except to label such pods "+inject.InjectLabel+"="+inject.Disabled
 			}
-			e.Note(severity, codeCaptureIncomplete, "a kernel with "+gap.Lacks+" on node "+brief.List(kernel.nodes, installed.MaxNamed),
+			out.Note(severity, codeCaptureIncomplete, "a kernel with "+gap.Lacks+" on node "+brief.List(kernel.nodes, installed.MaxNamed),
 				"the kernel lacks it, so "+gap.Effect, action)
 		}
 	}

@@ -61,9 +61,9 @@ func labelledNamespaces(ctx context.Context, c *laptop.Cluster) ([]corev1.Namesp
 
 // Examine names the pods and namespaces that depend on the replicas for their sidecars.
 func (s *injectedFacts) Examine(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	if namespaces := s.labelled; len(namespaces) > 0 {
-		e.Note(feature.Warning, codeInjected, "no namespaces that ask for sidecars",
+		out.Note(feature.Warning, codeInjected, "no namespaces that ask for sidecars",
 			"the label "+inject.InjectLabel+" on "+brief.List(namespaces, installed.MaxNamed)+
 				"; their new pods will have no sidecar, and so no mTLS and no access policy, or cannot be created while the webhook remains",
 			facts.Kubectl("label namespace "+strings.Join(namespaces, " ")+" "+inject.InjectLabel+"-"))
@@ -74,15 +74,15 @@ func (s *injectedFacts) Examine(facts *installed.Facts) []feature.Problem {
 		steps = append(steps, facts.In(namespace).KubectlInNamespace("rollout restart deployment,statefulset,daemonset"))
 	}
 	if len(counts) > 0 {
-		e.Note(feature.Warning, codeInjected, "no pods with a sidecar",
+		out.Note(feature.Warning, codeInjected, "no pods with a sidecar",
 			brief.List(counts, installed.MaxNamed)+
 				"; they will not reach new endpoints, and their calls will fail when their certificates expire",
 			"make strict ports permissive, remove the label "+inject.InjectLabel+", and then replace the pods:\n"+
 				strings.Join(steps[:min(len(steps), installed.MaxProblems)], "\n"))
 	}
 	if s.unseen != "" {
-		e.Note(feature.Warning, codeInjected, "no pods with a sidecar", "they cannot all be listed: "+s.unseen,
+		out.Note(feature.Warning, codeInjected, "no pods with a sidecar", "they cannot all be listed: "+s.unseen,
 			"replace the pods of "+facts.Kubectl("get pods --all-namespaces -l "+inject.InjectedLabel))
 	}
-	return e
+	return out
 }

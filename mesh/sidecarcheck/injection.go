@@ -42,40 +42,40 @@ var (
 
 // Examine reports what keeps transparent sidecars from being injected, or from seeing their pods' calls.
 func (in *injectionFacts) Examine(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	if !in.settings.Enabled {
 		if len(in.namespaces) > 0 {
-			e.Note(feature.Warning, codeSidecarsDisabled,
+			out.Note(feature.Warning, codeSidecarsDisabled,
 				"sidecars for the pods of namespace "+brief.List(namespaceNames(in.namespaces), installed.MaxNamed),
 				"the label "+inject.InjectLabel+" has no effect, because this installation injects no sidecars",
 				facts.ViaChart("sidecars.enabled=true", "run "+facts.Federator("install", "--sidecars")))
 		}
-		return append(e, in.examineStranded(facts)...)
+		return append(out, in.examineStranded(facts)...)
 	}
-	in.examineWebhook(&e, facts)
-	in.examineCapture(&e, facts)
-	in.examineRequests(&e, facts)
-	in.examineMissing(&e, facts)
-	in.examineOtherMeshes(&e, facts)
-	e = append(e, in.examineStranded(facts)...)
-	in.examineInjectedPods(&e, facts)
-	in.examineGaps(&e)
-	in.examinePortProtocols(&e)
+	in.examineWebhook(&out, facts)
+	in.examineCapture(&out, facts)
+	in.examineRequests(&out, facts)
+	in.examineMissing(&out, facts)
+	in.examineOtherMeshes(&out, facts)
+	out = append(out, in.examineStranded(facts)...)
+	in.examineInjectedPods(&out, facts)
+	in.examineGaps(&out)
+	in.examinePortProtocols(&out)
 	if in.unseen != nil {
-		e.Note(feature.Info, codeSidecarsUnknown, "to check the injection of sidecars", in.unseen.Error(),
+		out.Note(feature.Info, codeSidecarsUnknown, "to check the injection of sidecars", in.unseen.Error(),
 			"see "+facts.Kubectl("get pods --all-namespaces -L "+inject.InjectedLabel))
 	}
-	return e
+	return out
 }
 
 func namespaceNames(namespaces []corev1.Namespace) []string {
 	return lists.Map(namespaces, func(namespace corev1.Namespace) string { return namespace.Name })
 }
 
-func (in *injectionFacts) examineWebhook(e *feature.Problems, facts *installed.Facts) {
+func (in *injectionFacts) examineWebhook(out *feature.Problems, facts *installed.Facts) {
 	const name = "MutatingWebhookConfiguration " + inject.ConfigurationName
 	if in.noWebhook {
-		e.Note(feature.Error, codeWebhook, name, "none, so new pods get no sidecar", facts.Reinstall())
+		out.Note(feature.Error, codeWebhook, name, "none, so new pods get no sidecar", facts.Reinstall())
 	}
 	if in.webhook == nil {
 		return
@@ -84,17 +84,17 @@ func (in *injectionFacts) examineWebhook(e *feature.Problems, facts *installed.F
 	if slices.ContainsFunc(webhooks, func(w admissionv1.MutatingWebhook) bool {
 		return !hasValidRoot(w.ClientConfig.CABundle, facts.Now)
 	}) {
-		e.Note(feature.Error, codeWebhook, "a valid CA certificate in each caBundle of "+name,
+		out.Note(feature.Error, codeWebhook, "a valid CA certificate in each caBundle of "+name,
 			"none, so no pod that needs a sidecar can be created",
 			"the replicas write it once the cluster has joined a federation; see "+facts.KubectlInNamespace("logs federator-0")+
 				", and make sure that no other tool resets the field")
 	} else {
-		in.examineWebhookCall(e, facts)
+		in.examineWebhookCall(out, facts)
 	}
 	for i, w := range webhooks {
 		if w.FailurePolicy != nil && *w.FailurePolicy != admissionv1.Fail {
 			patch := fmt.Sprintf(`'[{"op":"replace","path":"/webhooks/%d/failurePolicy","value":"Fail"}]'`, i)
-			e.Note(feature.Warning, codeWebhook, "failurePolicy Fail in the webhook "+w.Name,
+			out.Note(feature.Warning, codeWebhook, "failurePolicy Fail in the webhook "+w.Name,
 				string(*w.FailurePolicy)+", so pods start without a sidecar while the replicas are down",
 				facts.Kubectl("patch mutatingwebhookconfiguration "+inject.ConfigurationName+" --type json -p "+patch))
 		}
@@ -110,9 +110,9 @@ func hasValidRoot(bundle []byte, now time.Time) bool {
 	return false
 }
 
-func (in *injectionFacts) examineCapture(e *feature.Problems, facts *installed.Facts) {
+func (in *injectionFacts) examineCapture(out *feature.Problems, facts *installed.Facts) {
 	if in.socketBalancer != "" {
-		e.Note(feature.Error, codeNetworkPlugin, "connections that reach the sidecar with the address of their Service",
+		out.Note(feature.Error, codeNetworkPlugin, "connections that reach the sidecar with the address of their Service",
 			in.socketBalancer+" replaces that address first, so routes and traffic policies do not apply", in.socketBalancerFix)
 	}
 	guarded := slices.DeleteFunc(slices.Clone(in.namespaces), func(n corev1.Namespace) bool {
@@ -123,24 +123,24 @@ func (in *injectionFacts) examineCapture(e *feature.Problems, facts *installed.F
 		return n.Annotations[inject.UserRangeAnnotation] == ""
 	})
 	if len(constrained) > 0 && len(guarded) == 0 && !in.settings.UsesCNI() {
-		e.Note(feature.Warning, codePodSecurity, "pods with a sidecar to be admitted in namespace "+
+		out.Note(feature.Warning, codePodSecurity, "pods with a sidecar to be admitted in namespace "+
 			brief.List(namespaceNames(constrained), installed.MaxNamed),
 			"OpenShift refuses the capture mode init, unless their service accounts may use the SCC privileged",
 			facts.ViaChart("sidecars.capture=cni", "run "+facts.Federator("install", "--sidecar-capture cni")))
 	}
 	if len(guarded) > 0 && !in.settings.UsesCNI() {
-		e.Note(feature.Error, codePodSecurity, "pods with a sidecar to be admitted in namespace "+
+		out.Note(feature.Error, codePodSecurity, "pods with a sidecar to be admitted in namespace "+
 			brief.List(namespaceNames(guarded), installed.MaxNamed),
 			"its Pod Security Standard forbids the capability NET_ADMIN, which the capture mode init needs",
 			facts.ViaChart("sidecars.capture=cni", "run "+facts.Federator("install", "--sidecar-capture cni")))
 	}
 	const expected = "a pod of the DaemonSet " + kubenames.NodeDaemon + " on every node"
 	if in.noDaemons {
-		e.Note(feature.Error, codeCNI, expected, "no such DaemonSet, so injected pods cannot start", facts.Reinstall())
+		out.Note(feature.Error, codeCNI, expected, "no such DaemonSet, so injected pods cannot start", facts.Reinstall())
 	}
 	if in.daemons != nil && in.daemons.Status.NumberReady < in.daemons.Status.DesiredNumberScheduled {
 		status := in.daemons.Status
-		e.Note(feature.Warning, codeCNI, expected,
+		out.Note(feature.Warning, codeCNI, expected,
 			fmt.Sprintf("%d of %d are ready, and injected pods cannot start on the other nodes", status.NumberReady,
 				status.DesiredNumberScheduled),
 			"see "+facts.Kubectl("-n "+in.daemons.Namespace+" describe pods -l app.kubernetes.io/name="+in.daemons.Name))
@@ -148,32 +148,32 @@ func (in *injectionFacts) examineCapture(e *feature.Problems, facts *installed.F
 }
 
 // examineRequests reports the requests for a sidecar that are ignored or refused.
-func (in *injectionFacts) examineRequests(e *feature.Problems, facts *installed.Facts) {
+func (in *injectionFacts) examineRequests(out *feature.Problems, facts *installed.Facts) {
 	if len(in.mislabelled) > 0 {
-		e.Note(feature.Warning, codeSidecarLabel, "the value "+inject.Enabled+" or "+inject.Disabled+" in the label "+inject.InjectLabel,
+		out.Note(feature.Warning, codeSidecarLabel, "the value "+inject.Enabled+" or "+inject.Disabled+" in the label "+inject.InjectLabel,
 			"another value, which injects no sidecar, on "+brief.List(in.mislabelled, installed.MaxNamed),
 			"set "+inject.InjectLabel+"="+inject.Enabled+" on the namespace or the pod template, and replace the pods")
 	}
 	for _, r := range in.refused[:min(len(in.refused), installed.MaxProblems)] {
 		restart := facts.In(r.namespace).KubectlInNamespace("rollout restart deployment/" + r.deployment)
-		e.Note(feature.Error, codeSidecarRefused, "new pods of Deployment "+r.namespace+"/"+r.deployment+" to be admitted",
+		out.Note(feature.Error, codeSidecarRefused, "new pods of Deployment "+r.namespace+"/"+r.deployment+" to be admitted",
 			fmt.Sprintf("%.600s", r.message), "fix that cause; Kubernetes tries again by itself, or at once after "+restart)
 	}
 }
 
-func (in *injectionFacts) examineMissing(e *feature.Problems, facts *installed.Facts) {
+func (in *injectionFacts) examineMissing(out *feature.Problems, facts *installed.Facts) {
 	eachNamespace(in.missing, func(namespace string, pods []workloadPod) {
-		e.Note(feature.Warning, codeSidecarMissing, "a sidecar in "+describePods(pods),
+		out.Note(feature.Warning, codeSidecarMissing, "a sidecar in "+describePods(pods),
 			"none, so mTLS and access policies do not protect it",
 			replacePods(facts.Target, namespace, pods))
 	})
 }
 
-func (in *injectionFacts) examineInjectedPods(e *feature.Problems, facts *installed.Facts) {
+func (in *injectionFacts) examineInjectedPods(out *feature.Problems, facts *installed.Facts) {
 	stuck := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return !p.stuck || in.whyStranded(facts, p) != "" })
 	eachNamespace(stuck, func(namespace string, pods []workloadPod) {
 		at := facts.In(namespace)
-		e.Note(feature.Error, codeSidecar, "a running sidecar in "+describePods(pods), "it is not ready",
+		out.Note(feature.Error, codeSidecar, "a running sidecar in "+describePods(pods), "it is not ready",
 			"see "+at.KubectlInNamespace("describe pod "+pods[0].name)+
 				", and "+at.KubectlInNamespace("logs "+pods[0].name+" -c "+inject.AgentContainer))
 	})
@@ -183,7 +183,7 @@ func (in *injectionFacts) examineInjectedPods(e *feature.Problems, facts *instal
 	}
 	old := slices.DeleteFunc(slices.Clone(in.injected), func(p workloadPod) bool { return p.release == current })
 	eachNamespace(old, func(namespace string, pods []workloadPod) {
-		e.Note(feature.Info, codeSidecarOld, "the sidecar of release "+current+" in "+describePods(pods),
+		out.Note(feature.Info, codeSidecarOld, "the sidecar of release "+current+" in "+describePods(pods),
 			fmt.Sprintf("release %.60q, which runs until the pod is replaced", pods[0].release),
 			replacePods(facts.Target, namespace, pods))
 	})
@@ -225,7 +225,7 @@ func replacePods(at installed.Target, namespace string, pods []workloadPod) stri
 }
 
 // examinePortProtocols lists the ports that sidecars forward as TCP only because nothing says what they carry.
-func (in *injectionFacts) examinePortProtocols(e *feature.Problems) {
+func (in *injectionFacts) examinePortProtocols(out *feature.Problems) {
 	var ports []string
 	for _, s := range in.services {
 		for _, port := range s.Spec.Ports {
@@ -235,7 +235,7 @@ func (in *injectionFacts) examinePortProtocols(e *feature.Problems) {
 		}
 	}
 	if len(ports) > 0 {
-		e.Note(feature.Info, codePortProtocol, "a declared protocol on each port of a Service whose pods have sidecars",
+		out.Note(feature.Info, codePortProtocol, "a declared protocol on each port of a Service whose pods have sidecars",
 			"none on "+brief.List(ports, installed.MaxProblems)+
 				"; without a route or an HTTP access rule, such a port is forwarded as TCP, "+
 				"and has no load balancing or metrics for each request",

@@ -115,7 +115,7 @@ func reasonOf(w *corev1.ContainerStateWaiting) string {
 
 // Examine reports the workloads whose sidecar does not run.
 func (s *sidecarFacts) Examine(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	workloads := slices.Sorted(maps.Keys(s.broken))
 	for i, workload := range workloads[:min(len(workloads), installed.MaxProblems)] {
 		b := s.broken[workload]
@@ -123,11 +123,11 @@ func (s *sidecarFacts) Examine(facts *installed.Facts) []feature.Problem {
 		if rest := len(workloads) - installed.MaxProblems; i == installed.MaxProblems-1 && rest > 0 {
 			is += fmt.Sprintf("; the sidecars of %d more workloads fail too", rest)
 		}
-		e.Note(b.severity, codeSidecar, "a running sidecar in pod "+brief.List(b.pods, 3)+" of namespace "+b.namespace, is, b.action)
+		out.Note(b.severity, codeSidecar, "a running sidecar in pod "+brief.List(b.pods, 3)+" of namespace "+b.namespace, is, b.action)
 	}
 	if s.unseen != "" {
-		e.Note(feature.Info, codeSidecarsUnknown, "to check the sidecars in all namespaces", s.unseen,
+		out.Note(feature.Info, codeSidecarsUnknown, "to check the sidecars in all namespaces", s.unseen,
 			"see "+facts.Kubectl("get pods --all-namespaces -l "+sidecarLabel))
 	}
-	return e
+	return out
 }

@@ -17,7 +17,7 @@ var codeTwoMeshes = problem.Sidecars.Declare("two-meshes", problem.Warning, "Two
 	problem.See("../mesh/injection.md#which-pods-get-a-sidecar"))
 
 // examineOtherMeshes reports each namespace in which federator and another mesh both claim pods, even before it has any.
-func (in *injectionFacts) examineOtherMeshes(e *feature.Problems, facts *installed.Facts) {
+func (in *injectionFacts) examineOtherMeshes(out *feature.Problems, facts *installed.Facts) {
 	meshes := map[string]string{} // by namespace
 	for i, namespace := range in.namespaces {
 		if mesh := othermesh.Capturing(&in.namespaces[i], &corev1.Pod{}); mesh != "" {
@@ -34,7 +34,7 @@ func (in *injectionFacts) examineOtherMeshes(e *feature.Problems, facts *install
 		if len(pods[namespace]) > 0 {
 			subject = describePods(pods[namespace])
 		}
-		e.Note(feature.Warning, codeTwoMeshes, "one mesh for "+subject,
+		out.Note(feature.Warning, codeTwoMeshes, "one mesh for "+subject,
 			"both federator and "+mesh+"; new pods get no federator sidecar, so federator's mTLS and access policies do not protect them",
 			"to keep "+mesh+", label the pod template "+inject.InjectLabel+"="+inject.Disabled+", or run "+
 				facts.Kubectl("label namespace "+namespace+" "+inject.InjectLabel+"-")+

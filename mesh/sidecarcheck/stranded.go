@@ -45,7 +45,7 @@ func (in *injectionFacts) lookAtConnections(ctx context.Context, c *laptop.Clust
 
 // examineStranded reports the pods whose sidecar gets no changes of its endpoints and policies.
 func (in *injectionFacts) examineStranded(facts *installed.Facts) []feature.Problem {
-	var e feature.Problems
+	var out feature.Problems
 	var stranded, disconnected []workloadPod
 	for _, p := range in.injected {
 		switch {
@@ -61,16 +61,16 @@ func (in *injectionFacts) examineStranded(facts *installed.Facts) []feature.Prob
 			action = facts.ViaChart("sidecars.enabled=true", "run "+facts.Federator("install", "--sidecars")) +
 				", or replace the pods:\n" + action
 		}
-		e.Note(feature.Error, codeSidecarStranded, "a sidecar that reaches the replicas in "+describePods(pods),
+		out.Note(feature.Error, codeSidecarStranded, "a sidecar that reaches the replicas in "+describePods(pods),
 			in.whyStranded(facts, pods[0])+", so it keeps its last endpoints and policies, and enforces no later change", action)
 	})
 	eachNamespace(disconnected, func(namespace string, pods []workloadPod) {
-		e.Note(feature.Warning, codeSidecarDisconnected, "a sidecar that is connected to a replica in "+describePods(pods),
+		out.Note(feature.Warning, codeSidecarDisconnected, "a sidecar that is connected to a replica in "+describePods(pods),
 			"it is not, so it keeps its last endpoints and policies, and enforces no later change",
 			"if the replicas have just restarted, wait a minute; otherwise allow the pod to reach their TCP ports 7443 and 7444, and see "+
 				facts.In(namespace).KubectlInNamespace("logs "+pods[0].name+" -c "+inject.ProxyContainer))
 	})
-	return e
+	return out
 }
 
 // whyStranded says why a pod cannot reach this installation, or returns "".

@@ -31,7 +31,7 @@ func (in *injectionFacts) callWebhook(ctx context.Context, c *laptop.Cluster) {
 	}
 }
 
-func (in *injectionFacts) examineWebhookCall(e *feature.Problems, facts *installed.Facts) {
+func (in *injectionFacts) examineWebhookCall(out *feature.Problems, facts *installed.Facts) {
 	if in.unreachable == "" {
 		return
 	}
@@ -42,6 +42,6 @@ func (in *injectionFacts) examineWebhookCall(e *feature.Problems, facts *install
 			"\nif the control plane reaches only nodes, " +
 			facts.ViaChart("sidecars.webhookHostNetwork=true", "run "+facts.Federator("install", "--sidecar-webhook-host-network"))
 	}
-	e.Note(feature.Error, codeWebhook, "an API server that reaches the webhook",
+	out.Note(feature.Error, codeWebhook, "an API server that reaches the webhook",
 		fmt.Sprintf("it cannot, so no pod that needs a sidecar can be created: %.400s", in.unreachable), action)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/federation/ca/federatedbundles"
 	"github.com/federator/federator/federation/ca/rotation"
 	"github.com/federator/federator/federation/objects"
+	"github.com/federator/federator/federation/publisher"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
@@ -21,8 +22,10 @@ var _ = registerCases(slices.Concat(localCases(), rotationCases(), trustCases(),
 
 // localCases are mostly faults that only the affected replica can see, such as those of its sources and its xDS clients.
 func localCases() []problemCase {
-	source := func(s Source) func(*View) { return func(v *View) { v.Sources = []Source{s} } }
-	stale := Source{Origin: "file", Networks: true}
+	source := func(s publisher.SourceStatus) func(*View) {
+		return func(v *View) { v.Sources = []publisher.SourceStatus{s} }
+	}
+	stale := publisher.SourceStatus{Origin: "file", Networks: true}
 	stale.Difference.Withdrawn = []string{"shop/cart"}
 	panicking := func(since time.Duration, health ...catalog.Health) func(*View) {
 		return func(v *View) {
@@ -114,12 +117,12 @@ func localCases() []problemCase {
 		wantText: "backup",
 	}, {
 		name:     "a services file is broken on one replica",
-		setup:    source(Source{Origin: "file", Fault: "line 3: bad"}),
+		setup:    source(publisher.SourceStatus{Origin: "file", Fault: "line 3: bad"}),
 		want:     []finding{{Severity: "error", Code: "source", Subject: "services file of replica us-west-0"}},
 		wantText: "line 3: bad",
 	}, {
 		name:     "one replica cannot reach its API server",
-		setup:    source(Source{Origin: "kube", Fault: "timeout"}),
+		setup:    source(publisher.SourceStatus{Origin: "kube", Fault: "timeout"}),
 		want:     []finding{{Severity: "error", Code: "source", Subject: "Kubernetes exports as read by replica us-west-0"}},
 		wantText: "timeout",
 	}, {
@@ -129,7 +132,7 @@ func localCases() []problemCase {
 		wantText: "it withdraws shop/cart; changes the client networks",
 	}, {
 		name:     "a services file is missing",
-		setup:    source(Source{Origin: "file", Missing: true}),
+		setup:    source(publisher.SourceStatus{Origin: "file", Missing: true}),
 		want:     []finding{{Severity: "warning", Code: "services-file-differs", Subject: "services file of replica us-west-0"}},
 		wantText: "--services FILE",
 	}, {

@@ -50,7 +50,8 @@ func (i *Imports) toProto() *pb.ImportsStatus {
 	}
 	return &pb.ImportsStatus{
 		Writer: i.Writer, Holder: i.Holder, UnansweredSince: feature.Timestamp(i.Unanswered), Refused: i.Refused,
-		Imports: uint32(i.Imports), Behind: uint32(i.Behind), Foreign: brief.Most(i.Foreign, health.MaxPerCode), Contested: brief.Most(i.Contested, health.MaxPerCode),
+		Imports: uint32(i.Imports), Behind: uint32(i.Behind),
+		Foreign: brief.Most(i.Foreign, health.MaxPerCode), Contested: brief.Most(i.Contested, health.MaxPerCode),
 	}
 }
 

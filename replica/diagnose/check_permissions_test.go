@@ -23,7 +23,8 @@ func TestCheckPermissions(t *testing.T) {
 		t.Fatalf("expected one problem for each of the two permissions, found %+v", found)
 	}
 	p := found[0]
-	if p.Severity != severe || p.Code != codeKubernetesRights.Code || p.Subject != "create events of the core API group" || !p.Since.AsTime().Equal(since) {
+	if p.Severity != severe || p.Code != codeKubernetesRights.Code || p.Subject != "create events of the core API group" ||
+		!p.Since.AsTime().Equal(since) {
 		t.Errorf("expected the error kubernetes-rights about creating events since %v, found %+v", since, p)
 	}
 	if !strings.Contains(p.Found, "for shop") || !strings.Contains(p.Action, "ClusterRole federator") {

@@ -53,7 +53,8 @@ func (v *View) checkWrites() (out []feature.Problem) {
 			if o.Object.Deleted {
 				what = "deletion"
 			}
-			found := fmt.Sprintf("the %s written in region %s by %s was overwritten by a concurrent write", what, o.Object.Version.Region, o.Object.Actor)
+			found := fmt.Sprintf("the %s written in region %s by %s was overwritten by a concurrent write",
+				what, o.Object.Version.Region, o.Object.Actor)
 			out = append(out, lostwrites.Loss{Object: key.String(), Description: found, At: o.At}.Problem())
 		}
 	}

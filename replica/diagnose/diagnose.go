@@ -9,8 +9,7 @@
 // registered with registerCases (check_guard_test.go). The features' test cases are in this package too, because its tests also
 // verify how each case is merged with the reports of other replicas, and how it affects health.
 //
-// [Diagnostics] collects the facts that only check needs: the results of the region's other replicas, the state of this replica's
-// sources, and how long services have been in panic mode.
+// [Diagnostics] collects the snapshots of the features, and the results of the region's other replicas.
 package diagnose
 
 import (
@@ -24,7 +23,6 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
-	"github.com/federator/federator/federation/publisher"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/membership"
@@ -41,26 +39,13 @@ const (
 
 var errNoHeartbeat = errors.New("it does not answer heartbeats")
 
-// Diagnostics collects, for the operator API of one replica, the parts of a [View] that only check needs.
+// Diagnostics collects, for the operator API of one replica, the snapshots of the features and the reports of other replicas.
 type Diagnostics struct {
 	Members *membership.Members
 	Peers   *membership.Peers
 	// Alive reports whether a replica of the region answers heartbeats.
-	Alive     func(name string) bool
-	Publisher *publisher.Publisher
-	Panics    *Panics
-	Features  []feature.Feature
-}
-
-// Source is the state of one source of services on this replica.
-type Source = publisher.SourceStatus
-
-// Sources returns the sources of this replica that have a problem.
-func (d *Diagnostics) Sources() []Source { return d.Publisher.SourceProblems() }
-
-// ServicesInPanic returns the services that are in panic mode now.
-func (d *Diagnostics) ServicesInPanic() []Panic {
-	return d.Panics.current(d.Members.Self, d.Members.Catalog, time.Now())
+	Alive    func(name string) bool
+	Features []feature.Feature
 }
 
 // Report is what another replica of the region found, or why it could not be asked.

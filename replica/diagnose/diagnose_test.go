@@ -107,7 +107,7 @@ func TestPanicsTrackDuration(t *testing.T) {
 			setTwoOfThree(step.health)
 			time.Sleep(61 * time.Second)
 			var ages []time.Duration
-			for _, p := range panics.current(self, c, time.Now()) {
+			for _, p := range panics.Current(self, c, time.Now()) {
 				ages = append(ages, time.Since(p.Since))
 			}
 			if diff := cmp.Diff(step.wantAges, ages); diff != "" {

@@ -35,7 +35,7 @@ func (p *Panics) Run(ctx context.Context, self catalog.Replica, c *catalog.Catal
 	defer watch.Close()
 	for wait.Poll(ctx, sampleInterval) {
 		if ch := watch.Take(); ch.All || ch.Conditions {
-			p.current(self, c, time.Now()) // called only to refresh p.since
+			p.Current(self, c, time.Now()) // called only to refresh p.since
 		} else {
 			p.update(self, c, ch.Services, time.Now())
 		}
@@ -55,8 +55,8 @@ func (p *Panics) update(self catalog.Replica, c *catalog.Catalog, changed []cata
 	}
 }
 
-// current returns the services that are in panic mode now, and forgets those that have left it.
-func (p *Panics) current(self catalog.Replica, c *catalog.Catalog, now time.Time) []Panic {
+// Current returns the services that are in panic mode now, and forgets those that have left it.
+func (p *Panics) Current(self catalog.Replica, c *catalog.Catalog, now time.Time) []Panic {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	conditions := c.Conditions()

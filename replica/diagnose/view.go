@@ -8,6 +8,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/gossip"
 	"github.com/federator/federator/federation/limits"
+	"github.com/federator/federator/federation/publisher"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
@@ -56,7 +57,7 @@ type View struct {
 
 	// Audit, Sources, Panics and Traffic are collected for check only.
 	Audit   []state.AuditEntry
-	Sources []Source
+	Sources []publisher.SourceStatus
 	Panics  []Panic
 	Traffic map[health.Destination]health.Traffic
 

@@ -76,7 +76,8 @@ func (f *finder) replicaBehind(p *pb.Problem, candidates []*pb.Problem) (cause *
 
 // suffersFromLoss reports whether the loss of some regions explains a problem of a service.
 func (f *finder) suffersFromLoss(to Destination, link problem.Link, isLost func(region string) bool) bool {
-	i, found := slices.BinarySearchFunc(f.Services, to.Name, func(s *catalog.Service, name catalog.ServiceName) int { return s.Name.Compare(name) })
+	byName := func(s *catalog.Service, name catalog.ServiceName) int { return s.Name.Compare(name) }
+	i, found := slices.BinarySearchFunc(f.Services, to.Name, byName)
 	if !found || to.External {
 		return false
 	}

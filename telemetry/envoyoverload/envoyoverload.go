@@ -3,12 +3,8 @@
 package envoyoverload
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/federator/federator/federation/feature"
@@ -19,12 +15,8 @@ import (
 var codeEnvoyOverloaded = problem.Traffic.Declare("envoy-overloaded", problem.Warning, "Sidecar or gateway is overloaded",
 	problem.See("proxies.md#overload"))
 
-const (
-	// listedFor lasts until an Envoy's next report, even if that is somewhat late.
-	listedFor = signals.ReportInterval + 2*time.Second
-	// maxListed limits the table. Further Envoys are not reported.
-	maxListed = 1000
-)
+// listedFor lasts until an Envoy's next report, even if that is somewhat late.
+const listedFor = signals.ReportInterval + 2*time.Second
 
 // Envoy is the sender of a report.
 type Envoy struct {
@@ -34,41 +26,15 @@ type Envoy struct {
 }
 
 // Table has the overloaded Envoys that report to one replica. The zero value is empty, and safe for concurrent use.
-type Table struct {
-	mu           sync.Mutex
-	lastReported map[Envoy]time.Time
-}
+type Table struct{ recent feature.Recent[Envoy] }
 
 // Note records that an Envoy has reported an overload.
-func (t *Table) Note(e Envoy, now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.lastReported == nil {
-		t.lastReported = map[Envoy]time.Time{}
-	}
-	t.dropExpired(now)
-	if _, listed := t.lastReported[e]; listed || len(t.lastReported) < maxListed {
-		t.lastReported[e] = now
-	}
-}
-
-func (t *Table) dropExpired(now time.Time) {
-	maps.DeleteFunc(t.lastReported, func(_ Envoy, at time.Time) bool { return now.Sub(at) > listedFor })
-}
-
-func (t *Table) current(now time.Time) []Envoy {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.dropExpired(now)
-	return slices.SortedFunc(maps.Keys(t.lastReported), func(a, b Envoy) int {
-		return cmp.Or(cmp.Compare(a.Identity, b.Identity), a.Address.Compare(b.Address))
-	})
-}
+func (t *Table) Note(e Envoy, now time.Time) { t.recent.Note(e, now, listedFor) }
 
 // Examine implements [feature.Snapshot]. The problem is only a warning, because any workload can lie in its reports.
 func (t *Table) Examine(facts *feature.Facts) (out []feature.Problem) {
 	workloads := feature.Workloads{Facts: facts}
-	for _, envoy := range t.current(facts.Now) {
+	for _, envoy := range t.recent.Current(facts.Now) {
 		out = append(out, feature.Problem{
 			Code:     codeEnvoyOverloaded,
 			Subject:  fmt.Sprintf("Envoy of workload %s at %s", envoy.Identity, envoy.Address),

@@ -3,9 +3,6 @@
 package failedopen
 
 import (
-	"maps"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/federator/federator/federation/feature"
@@ -15,36 +12,11 @@ import (
 var codeProcessorSkipped = problem.Traffic.Declare("processor-skipped", problem.Warning, "Requests skip their external processor",
 	problem.See("../ingress/edge-policies.md#extend-the-gateway"))
 
-const listedFor = time.Minute
-
 // Table has the processors that gateways have reported to one replica. The zero value is empty, and safe for concurrent use.
-type Table struct {
-	mu           sync.Mutex
-	lastReported map[string]time.Time
-}
+type Table struct{ feature.Recent[string] }
 
 // Note records that requests have skipped the processor of an existing policy.
-func (t *Table) Note(processor string, now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.lastReported == nil {
-		t.lastReported = map[string]time.Time{}
-	}
-	t.dropExpired(now)
-	t.lastReported[processor] = now
-}
-
-func (t *Table) dropExpired(now time.Time) {
-	maps.DeleteFunc(t.lastReported, func(_ string, at time.Time) bool { return now.Sub(at) > listedFor })
-}
-
-// Current returns the processors that were reported lately, in order.
-func (t *Table) Current(now time.Time) []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.dropExpired(now)
-	return slices.Sorted(maps.Keys(t.lastReported))
-}
+func (t *Table) Note(processor string, now time.Time) { t.Recent.Note(processor, now, time.Minute) }
 
 // Examine implements [feature.Snapshot].
 func (t *Table) Examine(facts *feature.Facts) (problems []feature.Problem) {

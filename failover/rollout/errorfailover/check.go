@@ -40,7 +40,8 @@ func (Snapshot) Examine(f *feature.Facts) (out []feature.Problem) {
 	}
 	for _, c := range f.XDSClients {
 		if c.GetLoadReports() == "no" && !isGateway(c.GetIdentity()) {
-			out = append(out, feature.Problem{Code: codeXDSNoLoadReports, Subject: fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress()),
+			out = append(out, feature.Problem{Code: codeXDSNoLoadReports,
+				Subject:  fmt.Sprintf("xDS client %s (%s at %s)", c.GetId(), c.GetIdentity(), c.GetAddress()),
 				Expected: "load reports, which failover on errors depends on", Found: fmt.Sprintf("%q sends none, so its errors move no traffic", c.GetUserAgent()),
 				Action: "if it is an Envoy, restart it with a new bootstrap from: federator xds bootstrap --envoy"})
 		}

@@ -82,7 +82,8 @@ the release of this program.`,
 			return a.printProblems(found, verbose)
 		},
 	}
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show effects in full, and list each topic: passed (✓), a warning (!), an error (✗) or skipped (-)")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false,
+		"show effects in full, and list each topic: passed (✓), a warning (!), an error (✗) or skipped (-)")
 	cmd.Flags().DurationVar(&patience, "wait", 0, "check again for up to this long, until there is no warning or error, and print the last result")
 	cmd.Flags().BoolVar(&upgrade, "upgrade", false, "list what must change before the replicas are upgraded to this program's release")
 	probing.register(cmd.Flags())
