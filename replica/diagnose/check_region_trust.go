@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/federator/federator/catalog"
@@ -23,13 +22,6 @@ var (
 
 // maxNamed is how many regions or objects a message names.
 const maxNamed = 10
-
-func describeTrust(t catalog.RegionTrust) string {
-	if t.All {
-		return "all regions"
-	}
-	return cmp.Or(brief.List(t.Regions, maxNamed), "no other region")
-}
 
 // checkRegionTrust reports ways to bypass this region's list of trusted regions: through a trusted
 // region that trusts more, through the authority region, which holds the root, or by creating a region

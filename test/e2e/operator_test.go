@@ -228,7 +228,7 @@ func TestARegionSaysWhomItTrusts(t *testing.T) {
 	ada := filepath.Join(f.Dir, "ada")
 	east.CLI("operator", "create", "ada", "--role", "admin", "--out", ada).OK(t)
 	says(west, "ada admin", "operator", "list")
-	says(west, "whom region west trusts: all regions", "check", "--verbose")
+	says(west, "west all regions", "region", "trust", "list")
 
 	west.CLI("region", "trust", "set").Fails(t, 2, "--all or --none")
 	west.CLI("region", "trust", "set", "").Fails(t, 2, "is empty")

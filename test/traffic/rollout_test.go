@@ -150,8 +150,8 @@ func TestRolloutWithErrorsIsRolledBackEverywhere(t *testing.T) {
 	s.awaitOutput("west", `shop-v2 answered [1-9]\d{2,} requests; [1-9]\d* failed(?s:.*)failed\n`, "rollout", "report", "$NS/shop")
 	s.awaitOutput("west", `(?s)<style>.*class="verdict failed"`, "rollout", "report", "$NS/shop", "-o", "html")
 	s.awaitOutput(status.Abort.Region, "rollout/"+status.ID, "audit")
-	if found := s.try("west", "", "check").Out; !strings.Contains(found, "rollout "+status.ID) {
-		t.Errorf("check does not report the rollback:\n%s", found)
+	if found := s.try("west", "", "status").Out; !strings.Contains(found, "rollout report "+status.ID) {
+		t.Errorf("status does not report the rollback:\n%s", found)
 	}
 }
 

@@ -25,6 +25,9 @@ const stuckAfter = 5 * time.Minute
 // reportAbortsFor is how long status mentions a rollout that was rolled back or refused.
 const reportAbortsFor = time.Hour
 
+// maxNotes limits the rollouts that status mentions.
+const maxNotes = 20
+
 // Snapshot has the rollouts of every service.
 type Snapshot struct {
 	Histories []canary.History
@@ -63,7 +66,7 @@ func (s *Snapshot) WriteStatus(f *feature.Facts, out *pb.StatusResponse) {
 			}
 		}
 	}
-	out.Notes = append(out.Notes, brief.Most(notes, feature.MaxListed)...)
+	out.Notes = append(out.Notes, brief.Most(notes, maxNotes)...)
 }
 
 // answers reports whether an active backend provides the endpoints of its service. A service that
