@@ -112,6 +112,7 @@ func NewWithDrills(region, authority string, drills DrillStore) *Catalog {
 		breakers: breakerIndex{},
 		demand:   map[ServiceName][]Demand{},
 	}
+	c.composer.primaries.confirmed.All = true
 	return c
 }
 

@@ -28,6 +28,7 @@ type composer struct {
 	demand      map[ServiceName][]Demand
 	evacuations evacuationIndex
 	failback    failbackIndex
+	primaries   primaryIndex
 }
 
 // serve first adds to d.services every service that a change affects indirectly, such as one whose route leads to a changed
@@ -40,6 +41,7 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now, wa
 	m.now, m.wall = now, wall
 	m.updateMaintenance(d)
 	m.updateRollouts(d)
+	m.updatePrimaries(d)
 	for _, name := range m.changedBackends(d, before) {
 		addSubjects(m.traffic.byBackend[traffic.Name(name)], d.services)
 		m.traffic.namespaces.noteCollector(m.traffic.byBackend[traffic.Name(name)]) // it may be a namespace's trace collector
@@ -72,9 +74,9 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now, wa
 	evacuationsChanged := m.updateEvacuations(d)
 	holdsChanged := m.updateFailback(d)
 	for name := range d.services {
-		// Start with the current version's endpoints. Add routes, a running rollout, demand, and evacuations and failback holds.
+		// Start with the current version's endpoints. Add routes, a running rollout, the primary, demand, evacuations and holds.
 		routed := m.withTraffic(name, m.stableService(name))
-		m.services.setServed(name, m.withExclusions(m.withDemand(m.withRollout(name, routed))))
+		m.services.setServed(name, m.withExclusions(m.withDemand(m.withPrimary(m.withRollout(name, routed)))))
 	}
 	if evacuationsChanged || holdsChanged {
 		m.updateAllExclusions(d)

@@ -106,10 +106,10 @@ func selectsAny(entries *maintenance.Cluster, set *EndpointSet) bool {
 	return slices.ContainsFunc(set.Endpoints, func(e Endpoint) bool { return len(entries.Select(service, e.Address, e.ID, e.Hostname)) > 0 })
 }
 
-// inService returns a published service without its endpoints in maintenance, or nil. The endpoints are removed rather than
-// marked unhealthy, because clients can fall back to unhealthy endpoints when no healthy one is left.
+// inService returns a published service with its roles and without its endpoints in maintenance, or nil. The endpoints are removed
+// rather than marked unhealthy, because clients can fall back to unhealthy endpoints when no healthy one is left.
 func (m *composer) inService(name ServiceName) *Service {
-	s := m.services.published(name)
+	s := m.withPrimary(m.services.published(name))
 	if s == nil || len(m.maintenance.index) == 0 {
 		return s
 	}

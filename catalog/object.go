@@ -145,6 +145,8 @@ type Policy struct {
 	// IgnoreCallers are up to 32 networks, such as 10.0.9.0/24, whose connections machines neither report nor close. It is for
 	// monitoring, which calls each endpoint by its address.
 	IgnoreCallers []string `json:"ignoreCallers,omitzero" protocol:"22"`
+	// SingleWriter gives all traffic to one region, which a [PrimaryRecord] names. The default policy cannot have it.
+	SingleWriter bool `json:"singleWriter,omitempty" protocol:"25"`
 }
 
 // Allows reports whether [Policy.FailoverRegions] lets a region serve.
@@ -155,7 +157,7 @@ func (p *Policy) Allows(region string) bool {
 // ForbidsOwnPods reports whether the pods of a Service in a region may have to get no call although they are ready. Kubernetes routes a
 // Service with a selector to those pods whenever a deployment tool restores the selector, or no replica runs. So such a Service
 // cannot keep its name under the policy.
-func (p *Policy) ForbidsOwnPods(region string) bool { return !p.Allows(region) }
+func (p *Policy) ForbidsOwnPods(region string) bool { return p.SingleWriter || !p.Allows(region) }
 
 // OrderFrom returns the order of the regions for the clients in a region.
 func (p *Policy) OrderFrom(clientRegion string) []string {

@@ -86,6 +86,8 @@ type Service struct {
 	Evacuations []*ActiveEvacuation
 	// Holds delay the return of traffic to localities that have failed.
 	Holds []Hold
+	// Primary is nil unless the service has one writer.
+	Primary *Primary
 }
 
 // Backend is one cluster's part of a service.
@@ -103,6 +105,7 @@ type Backend struct {
 	Lanes *SetLanes
 	// Withheld are the endpoints in maintenance, which Set leaves out. Only the services that clients see have any.
 	Withheld []Withheld
+	Role     WriterRole
 
 	reported  []Health // the health from the source if Health may differ from it, and otherwise nil
 	unreached bool     // this replica has probed the endpoints, and none has accepted a connection

@@ -219,6 +219,13 @@ func (w *worker) service(snapshot *snapshot, name node, client clientInfo) {
 		w.countLookup(snapshot, &name, &client, false)
 		return
 	}
+	if primary := name.service.service.Primary; primary != nil {
+		w.provisional = true // an empty answer lasts only until the next primary is named
+		if primary.Unconfirmed && name.kind != nodeEndpoint {
+			w.refuse() // another replica may know the term
+			return
+		}
+	}
 	// A table is the cached resolution of the service for the clients in one locality.
 	// Use the table of the client's locality. A name that is pinned to another region (REGION.region.ZONE)
 	// uses that region's table instead. name.pin is the key of that table, or 0 if the name is not pinned.

@@ -161,7 +161,11 @@ func (s *Server) update(name catalog.ServiceName, svc *catalog.Service, t *trans
 		if sameService && !outdated && maps.Equal(old.ramp, factors) && slices.Equal(old.clustersetIPs, ips) {
 			return false
 		}
-		next = newPrepared(svc, s.topologyFor(svc, t.after), factors, s.ttl, &s.tallyIndex)
+		ttl := s.ttl
+		if svc.Primary != nil { // a cached answer could lead to a former primary
+			ttl = 0
+		}
+		next = newPrepared(svc, s.topologyFor(svc, t.after), factors, ttl, &s.tallyIndex)
 		next.clustersetIPs = ips
 		next.vipDue = s.vipDue(old, next, t.now) // how long clients wait for the first clusterset IP
 		if old != nil && t.rebuildWith != nil {

@@ -73,7 +73,7 @@ func (w *worker) listingFor(snapshot *snapshot, name *node, t *table) *listing {
 			return l
 		}
 	}
-	b := listingBuilder{key: key, service: name.service.service, tallyIndex: name.service.tallyIndex, zone: w.s.zone, ttl: w.s.ttl}
+	b := listingBuilder{key: key, service: name.service.service, tallyIndex: name.service.tallyIndex, zone: w.s.zone, ttl: name.service.ttl}
 	l := b.build(func(port uint16) locality.Resolution { return name.service.resolve(snapshot, t.key, port) })
 	next := append(slices.Clip(cached), l)
 	t.listings.CompareAndSwap(old, &next) // if another worker was faster, a later query builds it again

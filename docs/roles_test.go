@@ -35,8 +35,8 @@ var commandsOfCalls = map[string][]string{
 func TestWhoMayDoWhatIsAsTheManualSays(t *testing.T) {
 	// These use other services than Operator.
 	may := map[string][]string{
-		"viewer":   {"top", "ui", "failback", "history", "get", "evacuate"},
-		"operator": {"maintenance start", "maintenance stop", "tap", "failback", "evacuate"},
+		"viewer":   {"top", "ui", "failback", "promote", "history", "get", "evacuate"},
+		"operator": {"maintenance start", "maintenance stop", "tap", "failback", "promote", "evacuate"},
 	}
 	for _, m := range regexp.MustCompile(`pb\.Operator_(\w+)_FullMethodName: +(\w+)`).FindAllStringSubmatch(page(t, "../peering/rpc/methods.go"), -1) {
 		if commandsOfCalls[m[1]] == nil {

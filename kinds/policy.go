@@ -52,6 +52,7 @@ type policySpec struct {
 	TestRequest             *catalog.TestRequest    `json:"testRequest,omitempty"`
 	CloseConnections        *bool                   `json:"closeConnections,omitempty"`
 	IgnoreCallers           []string                `json:"ignoreCallers,omitzero"`
+	SingleWriter            bool                    `json:"singleWriter,omitempty"`
 }
 
 type capacitySpec struct {
@@ -83,6 +84,7 @@ func readPolicy(d *Document) catalog.Policy {
 		OverprovisioningPercent: s.OverprovisioningPercent, PanicThresholdPercent: s.PanicThresholdPercent, Ramp: s.Ramp, Safety: s.Safety,
 		RegionGroups: s.RegionGroups, SpreadWithin: s.SpreadWithin, Failback: s.Failback, OutsideTraffic: s.OutsideTraffic,
 		SkipProbes: s.SkipProbes, TestRequest: s.TestRequest, CloseConnections: s.CloseConnections, IgnoreCallers: s.IgnoreCallers,
+		SingleWriter: s.SingleWriter,
 	}
 	if !d.OK() {
 		return p
@@ -142,6 +144,7 @@ func printPolicy(name string, p catalog.Policy) any {
 		OverprovisioningPercent: p.OverprovisioningPercent, PanicThresholdPercent: p.PanicThresholdPercent, Ramp: p.Ramp, Safety: p.Safety,
 		RegionGroups: p.RegionGroups, SpreadWithin: p.SpreadWithin, Failback: p.Failback, OutsideTraffic: p.OutsideTraffic,
 		SkipProbes: p.SkipProbes, TestRequest: p.TestRequest, CloseConnections: p.CloseConnections, IgnoreCallers: p.IgnoreCallers,
+		SingleWriter: p.SingleWriter,
 	}
 	if c := p.Capacity; c != nil {
 		s.Capacity = &capacitySpec{RequestsPerEndpoint: c.RequestsPerEndpoint, Load: c.Load}

@@ -1,6 +1,7 @@
 package locality
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -65,6 +66,10 @@ func Remarks(res Resolution) []string {
 	e := explainer{res: res}
 	if terms := e.policyTerms(); terms != "" {
 		e.addStep(StepContext, "", "policy %s%s%s", res.Policy, e.policyOrigin(), terms)
+	}
+	if s := e.res.in.Service; s != nil && s.Primary != nil {
+		e.addStep(StepContext, s.Primary.Serving, "the service has one writer, so only the servers that pass their check in its primary region "+
+			"get traffic; that is now %s", cmp.Or(s.Primary.Serving, "none"))
 	}
 	e.pinAndIsolation()
 	e.trafficRules()

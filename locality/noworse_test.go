@@ -213,6 +213,7 @@ func TestEveryPolicyFieldIsComparedWithPlainFailover(t *testing.T) {
 	covered := map[string]bool{"failoverRegions": true, "panicThresholdPercent": true, "outsideTraffic": true, "testRequest": true}
 	covered["closeConnections"], covered["ignoreCallers"] = true, true // they change no resolution
 	covered["inherit"] = true                                          // the catalog has applied it
+	covered["singleWriter"] = true                                     // it prefers a failure to a wrong server
 	for _, o := range options {
 		covered[o.name] = true
 	}

@@ -189,6 +189,7 @@ func newPlan(in Input) plan {
 	if p.in.Service == nil {
 		p.in.Service = &catalog.Service{}
 	}
+	p.in.Service = p.in.Service.WithoutStandbys()
 	if p.client.Region == "" {
 		p.client = catalog.Locality{Region: p.in.Conditions.Region}
 	}

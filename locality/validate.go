@@ -51,6 +51,12 @@ func ValidatePolicy(name string, p catalog.Policy) []error {
 	if p.Inherit != nil && name == catalog.DefaultPolicy {
 		v.expect(named("inherit"), "it only in the policy of one service; found it in the default policy")
 	}
+	if p.SingleWriter && name == catalog.DefaultPolicy {
+		v.expect(named("singleWriter"), "it only in the policy of one service; found it in the default policy")
+	}
+	if p.SingleWriter && (p.HasFixedOrder() || len(p.Weights) > 0 || p.Failback != nil) {
+		v.expect(named("singleWriter"), "no fixedOrder, weights or failback beside it, because the primary gets all traffic")
+	}
 	v.regions(named("regionOrder"), p.RegionOrder)
 	from := named("regionOrderFrom")
 	v.size(from, len(p.RegionOrderFrom))

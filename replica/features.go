@@ -6,12 +6,14 @@ import (
 	"github.com/federator/federator/failover/drillrun"
 	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/failover/failback"
+	"github.com/federator/federator/failover/primary"
 	"github.com/federator/federator/failover/rollout/errorfailover"
 	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/federation/admin"
 	"github.com/federator/federator/federation/ca/provenance"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/lostwrites"
+	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/federation/selfcheck"
 	"github.com/federator/federator/machine/hostendpoints"
 	"github.com/federator/federator/machine/maintenancerun"
@@ -75,6 +77,7 @@ func (r *Replica) listFeatures() []feature.Feature {
 		r.outside.Feature(),
 		(&evacuation.Service{Store: store, World: plans.PlanWorld, Callers: r.drills.Callers, TestStandbys: r.drills.TestStandbys}).Feature(r.region),
 		failback.Feature(&failback.Runner{Region: region, Catalog: r.catalog, Raft: r.region, Log: r.log}, &failback.Service{Store: store}),
+		r.primaries(store).Feature(r.region.Meta),
 		r.rollouts.Feature(callers.Meta),
 		r.taps(callers.Meta),
 		r.injection(),
@@ -109,6 +112,18 @@ func (r *Replica) listFeatures() []feature.Feature {
 		feature.Feature{Snapshot: func() feature.Snapshot { return &r.probeFault.checks }},
 		xdsclients.Region{Raft: r.region, Proposer: r.region, XDS: r.xds}.Feature(r.region.Meta, r.clock.Now),
 	)
+}
+
+func (r *Replica) primaries(store *objectapi.Store) *primary.Service {
+	synced := func() (regions []string) {
+		for _, link := range r.importer.Status() {
+			if link.Synced && !link.Leaderless {
+				regions = append(regions, link.Region)
+			}
+		}
+		return regions
+	}
+	return &primary.Service{Store: store, Exchange: r.exchange, Arrivals: r.arrivals, Synced: synced, IsCurrent: r.region.IsCurrent, Log: r.log}
 }
 
 // egressGrants builds the publisher of what the egress gateways let this cluster's workloads call.

@@ -113,6 +113,7 @@ func (r *trust) openDirectory(log *slog.Logger) (err error) {
 		return err
 	}
 	r.catalog = drillstore.NewCatalog(r.info.Replica.Region, r.info.Authority)
+	r.catalog.DoubtTerms()
 	r.members = &membership.Members{
 		Self: r.info.Replica, TrustDomain: r.info.TrustDomain, Seeds: r.info.Seeds,
 		Nearby: r.cfg.Advertise.Siblings, Catalog: r.catalog,

@@ -7,7 +7,7 @@
 package raftprotocol
 
 // The protocols, with what each added. Release 0.1 has those up to 4, 0.2 up to 8, 0.3 up to 10, 0.4 up to 14, 0.5 up to 17,
-// 0.6 up to 19, 0.7 up to 20, 0.8 up to 22, and 0.9 up to 23. A field of an object names its protocol in a tag, such as protocol:"17".
+// 0.6 up to 19, 0.7 up to 20, 0.8 up to 22, and 0.9 up to 25. A field of an object names its protocol in a tag, such as protocol:"17".
 const (
 	// First is that of a new region.
 	First = 1
@@ -64,7 +64,9 @@ const (
 	SignedVersions = 23
 	// Draining added closeAllAfter.
 	Draining = 24
+	// SingleWriter added that field of a policy.
+	SingleWriter = 25
 
 	// Newest is the highest protocol that this build understands.
-	Newest = Draining
+	Newest = SingleWriter
 )

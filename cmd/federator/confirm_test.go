@@ -71,6 +71,7 @@ var reversibleCommands = map[string]string{
 	"mtls require":               "mtls delete",
 	"operator create":            "operator delete",
 	"operator delete":            "operator create",
+	"promote":                    "the same command",
 	"region locate":              "the address is forgotten after a minute",
 	"region transfer-leadership": "the same command",
 	"region trust set":           "the same command",

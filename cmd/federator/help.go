@@ -47,7 +47,7 @@ var helpSections = []struct{ title, commands string }{
 	{"Publish services and connect clients", "run register export unexport names services export-rule mesh xds"},
 	{"Manage routes, policies and other objects", "apply diff get history delete undelete validate convert"},
 	{"Inspect and troubleshoot", "ui status check members endpoints resolve explain top tap audit debug"},
-	{"Manage regions, failover and rollouts", "region evacuate failback maintenance what-if drill rollout"},
+	{"Manage regions, failover and rollouts", "region evacuate failback promote maintenance what-if drill rollout"},
 	{"Manage identity and access", "svid mtls ca trust-domain operator keyring"},
 	{"Back up and recover", "backup restore recovery-key"},
 	{"Other commands", "completion version help"},

@@ -12,7 +12,7 @@ import (
 
 // serviceCommands are the commands whose first argument is a service.
 var serviceCommands = []string{
-	"endpoints", "resolve", "top", "tap", "mtls require", "mtls delete",
+	"endpoints", "resolve", "top", "tap", "promote", "mtls require", "mtls delete",
 	"rollout plan", "rollout start", "rollout list",
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/failover/whatif"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/locality"
 )
@@ -26,6 +27,7 @@ const (
 const (
 	NoSuchScope       = "no-such-scope"       // the scope has no endpoints
 	NothingLeft       = "nothing-left"        // a service has no available endpoint outside the scope
+	NeedsPromotion    = "needs-promotion"     // a service's one writer is in the scope
 	NowhereElse       = "nowhere-else"        // a service is in the scope only
 	UnderMinRegions   = "under-min-regions"   // fewer regions than its policy asks for
 	UnderMinEndpoints = "under-min-endpoints" // fewer endpoints than its policy asks for
@@ -98,6 +100,9 @@ func (ev *evaluator) rules(s *catalog.Service) ruleResult {
 	// The service ignores the drill although it is forced, typically because no available endpoint would be left. Find out why.
 	if why, skipped := safety.SetAside(ev.drill.ID); skipped && safety.Drill == nil {
 		backends := locality.AllBackends(s)
+		if s.Primary != nil && !hasEndpointsOutside(s.WithoutStandbys().Backends, ev.drill.Scope) {
+			return ruleResult{NeedsPromotion, "the drill would skip it, because it " + whatif.NeedsPromotion(s.Primary)}
+		}
 		if !hasEndpointsOutside(backends, ev.drill.Scope) {
 			return ruleResult{NowhereElse, "it has no endpoints outside the scope, so the drill would skip it"}
 		}
@@ -257,6 +262,7 @@ func (ev *evaluator) closedGates() []Finding {
 // brokenRules finds services whose rules the drill would break.
 func (ev *evaluator) brokenRules() []Finding {
 	advice := map[string]string{
+		NeedsPromotion:    "rehearse that separately: federator promote NAMESPACE/NAME --to REGION -- COMMAND",
 		NowhereElse:       "run it in another region too, or drill single services with --service",
 		NothingLeft:       "fix the unhealthy endpoints outside the scope, run it in another region too, or drill single services with --service",
 		UnderMinRegions:   "run it in another region too, or change the safety rules in its policy",
@@ -265,9 +271,10 @@ func (ev *evaluator) brokenRules() []Finding {
 	out := ev.gather(Blocks, advice, func(v *effect) (string, string) { return v.ruleResult.code, v.ruleResult.found })
 	// A drill skips services that run only in its scope. That does not block it if it affects other
 	// services too.
-	affectsOthers := slices.ContainsFunc(ev.effects, func(v *effect) bool { return v.ruleResult.code != NowhereElse })
+	isSkipped := func(code string) bool { return code == NowhereElse || code == NeedsPromotion }
+	affectsOthers := slices.ContainsFunc(ev.effects, func(v *effect) bool { return !isSkipped(v.ruleResult.code) })
 	for i := range out {
-		if out[i].Code == NowhereElse && affectsOthers {
+		if isSkipped(out[i].Code) && affectsOthers {
 			out[i].Severity = Warns
 		}
 	}

@@ -35,7 +35,7 @@ func (p *Plan) Doubt() string {
 	switch {
 	case p.has(FewEndpoints):
 		return "the remaining endpoints may be too few"
-	case p.has(NowhereElse) || p.has(keptName) || p.has(outsideStays) || p.has(shortHold):
+	case p.has(NowhereElse) || p.has(NeedsPromotion) || p.has(keptName) || p.has(outsideStays) || p.has(shortHold):
 		return "some traffic would stay"
 	case p.has(dependency):
 		return "some calls would fail in a real loss"

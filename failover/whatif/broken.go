@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/ledger"
@@ -55,6 +56,7 @@ const (
 	Panic         = "panic"
 	Dependency    = "dependency"
 	EgressGateway = "egress-gateway"
+	Promotion     = "promotion"
 )
 
 // Break says why a service would stop working.
@@ -75,6 +77,15 @@ func (b Break) Reason() string {
 		text.WriteString("calls " + name.String() + ", which ")
 	}
 	return text.String() + b.last
+}
+
+// NeedsPromotion says why a service with one writer does not fail over by itself. The text follows "it".
+func NeedsPromotion(p *catalog.Primary) string {
+	rehearsal := "that was never rehearsed with federator promote"
+	if !p.Rehearsed.IsZero() {
+		rehearsal = "that was last rehearsed on " + p.Rehearsed.Format(time.DateOnly)
+	}
+	return fmt.Sprintf("has its one writer in %s, and needs a promotion; %s", p.Serving, rehearsal)
 }
 
 // footprint says where a service runs, in relation to the lost places.
@@ -100,7 +111,7 @@ func footprintOf(s *catalog.Service, c *catalog.Conditions, lost Outage) (f foot
 		if b.Set == nil {
 			continue
 		}
-		allowed := policy.Allows(b.Region)
+		allowed := b.Role != catalog.NotPrimary && policy.Allows(b.Region)
 		isOut := c.Reach[b.Region] == catalog.Out
 		isTouched := lost.touches(b.Region)
 		remains := false
@@ -168,6 +179,8 @@ func (w *World) Breaks(lost Outage) []Break {
 	for _, s := range w.Services {
 		switch f := footprintOf(s, w.Conditions, lost); {
 		case !f.inside:
+		case len(f.remaining) == 0 && s.Primary != nil:
+			add(Break{Service: s.Name, Cause: Promotion, last: NeedsPromotion(s.Primary)})
 		case len(f.remaining) > 0:
 			if problem := panicProblem(s, w.Conditions, during, lost); problem != "" {
 				add(Break{Service: s.Name, Cause: Panic, last: problem})

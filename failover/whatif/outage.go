@@ -128,7 +128,7 @@ func (o Outage) service(s *catalog.Service) *catalog.Service {
 		if o.covers(b.Region, b.Set.Cluster, "") { // a lost cluster cannot report its pods as unready, so only probes find them
 			*b = b.Probed(health)
 		} else {
-			*b = catalog.Backend{Region: b.Region, Set: b.Set, Health: health, Stale: b.Stale, Lanes: b.Lanes}
+			*b = catalog.Backend{Region: b.Region, Set: b.Set, Health: health, Stale: b.Stale, Lanes: b.Lanes, Role: b.Role}
 		}
 	}
 	if len(s.Versions) > 0 {

@@ -52,7 +52,7 @@ var (
 	// FailingServers say which servers of a service fail.
 	FailingServers = Cause{
 		Codes: []string{
-			"no-healthy-endpoint", "service-lost", "check-never-passed", "all-in-maintenance", "endpoint-flapping", "endpoint-failing",
+			"no-healthy-endpoint", "no-primary", "service-lost", "check-never-passed", "all-in-maintenance", "endpoint-flapping", "endpoint-failing",
 		},
 		Link: ServesCalls,
 	}

@@ -51,7 +51,7 @@ func (in *Input) callsLeave() bool {
 }
 
 func onlyHealthy(b catalog.Backend) catalog.Backend {
-	out := catalog.Backend{Region: b.Region, Set: new(*b.Set), Stale: b.Stale}
+	out := catalog.Backend{Region: b.Region, Set: new(*b.Set), Stale: b.Stale, Role: b.Role}
 	out.Set.Endpoints = nil
 	for i, e := range b.Set.Endpoints {
 		if b.Health[i].Available() {

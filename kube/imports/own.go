@@ -133,7 +133,7 @@ func (o *ownPods) currentBackend(b catalog.Backend) (current catalog.Backend, di
 	if read == nil || read.Source != b.Set.Source || read.Headless != b.Set.Headless || !slices.Equal(read.Ports, b.Set.Ports) {
 		return b, false
 	}
-	current = catalog.Backend{Region: b.Region, Set: new(*b.Set), Stale: b.Stale, Withheld: b.Withheld}
+	current = catalog.Backend{Region: b.Region, Set: new(*b.Set), Stale: b.Stale, Withheld: b.Withheld, Role: b.Role}
 	current.Set.Endpoints = nil
 	add := func(e catalog.Endpoint, health catalog.Health) {
 		current.Set.Endpoints = append(current.Set.Endpoints, e)

@@ -87,6 +87,9 @@ type watched struct {
 	withdrawn time.Time
 	// tookOver is since when it takes the traffic of a drill or an evacuation that closes connections, or zero.
 	tookOver time.Time
+	// evicting is since when it has the order to evict its callers, and evictErr is why some have stayed.
+	evicting time.Time
+	evictErr error
 	// endsHere is true once a connection to the endpoint was seen to arrive in this network namespace.
 	endsHere bool
 	blind    string
@@ -162,8 +165,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		case <-m.wake:
 			due = time.Time{}
 		case <-m.leases.OrdersChanged():
-			m.followOrders()
-			if m.pod.Pace != nil { // its next list may be minutes away
+			if evicts := m.followOrders(); evicts || m.pod.Pace != nil { // a pod's next list may be minutes away
 				due = time.Time{}
 			}
 		case <-time.After(pause):
@@ -254,9 +256,11 @@ func (m *Monitor) sample(ctx context.Context) time.Duration {
 		}
 	}
 	every := reportIdleEvery
-	isMoving := false
+	var isMoving, isEvicting bool
 	for _, w := range m.endpoints {
-		w.list(slices.DeleteFunc(slices.Clone(all), func(s sockets.TCP) bool { return s.State == sockets.Listen || !w.serves(s) }), now)
+		open := slices.DeleteFunc(slices.Clone(all), func(s sockets.TCP) bool { return s.State == sockets.Listen || !w.serves(s) })
+		w.list(open, now)
+		isEvicting = w.evict(open, now) || isEvicting
 		isMoving = isMoving || w.order.Share > 0 || w.order.TakesOver || w.closer.isReturning(now)
 		w.closer.plan(w.ledger, now)
 		w.noteWithdrawal(now)
@@ -272,8 +276,14 @@ func (m *Monitor) sample(ctx context.Context) time.Duration {
 		w.blind = blind
 	}
 	m.listed = now
+	if isEvicting {
+		every = sampleEvery
+	}
 	if now.Sub(m.reported) >= every {
 		m.report(now)
+	}
+	if isEvicting {
+		return evictEvery
 	}
 	pause := sampleEvery + time.Duration(len(all))*perConnection
 	if m.pod.Pace != nil {
@@ -338,9 +348,9 @@ func (m *Monitor) report(now time.Time) {
 		if !w.lost.IsZero() {
 			e.SinceLoss = durationpb.New(max(0, now.Sub(w.lost)))
 		}
-		e.Closing = w.order.Close > 0
-		if w.closer.err != nil {
-			e.CannotClose = w.closer.err.Error()
+		e.Closing = w.order.Close > 0 || w.order.Evict == lease.EvictDeposed || w.order.Evict != 0 && now.Sub(w.evicting) >= lease.EvictFor
+		if err := cmp.Or(w.evictErr, w.closer.err); err != nil {
+			e.CannotClose = err.Error()
 		}
 		if !w.withdrawn.IsZero() {
 			e.Withdrawn = durationpb.New(now.Sub(w.withdrawn))
@@ -350,7 +360,8 @@ func (m *Monitor) report(now time.Time) {
 	m.leases.SendArrivals(list)
 }
 
-func (m *Monitor) followOrders() {
+// followOrders reports whether an endpoint must evict its callers.
+func (m *Monitor) followOrders() (evicts bool) {
 	orders, ttl := m.leases.Orders()
 	now := time.Now()
 	m.mu.Lock()
@@ -365,6 +376,11 @@ func (m *Monitor) followOrders() {
 		if orders != nil { // a lost connection does not change a policy
 			w.ignore(w.order.Ignored)
 		}
+		if w.order.Evict != earlier.Evict {
+			w.evicting = now
+			w.evictErr = nil
+			evicts = evicts || w.order.Evict != 0
+		}
 		w.noteWithdrawal(now)
 		w.closer.follow(w.order, ttl+ttlMargin, now)
 		switch {
@@ -377,6 +393,7 @@ func (m *Monitor) followOrders() {
 			w.tookOver = time.Time{}
 		}
 	}
+	return evicts
 }
 
 // closeDue closes the connections that are due, and reports whether more may become so before the next list.

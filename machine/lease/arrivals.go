@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/wait"
 )
@@ -28,7 +29,25 @@ type Order struct {
 	SendsAllBackAfter time.Duration `json:"sendsAllBackAfter,omitempty"`
 	// Ignored are the networks whose connections are neither reported nor closed.
 	Ignored []netip.Prefix `json:"ignored,omitempty"`
+	// Evict is set for the server of a single-writer service that must lose its callers. The connections from Spared stay too.
+	Evict  Eviction     `json:"evict,omitempty"`
+	Spared []netip.Addr `json:"spared,omitempty"`
 }
+
+// Eviction says for how long a machine closes every connection of an endpoint, even during a call.
+type Eviction uint8
+
+// The kinds of eviction.
+const (
+	// EvictForSwitch lasts for [EvictFor], at the start of a planned switch.
+	EvictForSwitch Eviction = iota + 1
+	// EvictDeposed lasts as long as its order, because another region is the primary.
+	EvictDeposed
+)
+
+// EvictFor is the time in which clients that knew the old primary's address may still connect. Its DNS answers had a TTL of zero,
+// but kube-proxy and Envoy need a moment.
+const EvictFor = 400 * time.Millisecond
 
 // Orders returns those of the connected replica, and the TTL of its DNS answers. They are nil without a connection, so that a
 // machine that is cut off closes nothing.
@@ -58,4 +77,11 @@ func (c *Client) SendArrivals(list *arrivalspb.ArrivalList) {
 	case c.arrivals <- encoded:
 	default:
 	}
+}
+
+func (c *Client) noteSingleWriters(services []catalog.ServiceName) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.status.SingleWriters = services
+	c.notify()
 }

@@ -45,8 +45,9 @@ type Status struct {
 	// Published is true when all withdrawals, and all registrations that are not refused, are published.
 	Published bool
 	Refused   []Refusal
-	// Last is that of [Report].
-	Last []Key
+	// Last and SingleWriters are those of [Report].
+	Last          []Key
+	SingleWriters []catalog.ServiceName
 	// TTL is that of the replicas' DNS answers. It is zero until a replica has accepted the machine.
 	TTL time.Duration
 }

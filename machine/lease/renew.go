@@ -109,6 +109,9 @@ func (c *Client) take(conn *connection, r *Report) error {
 	if r.Orders != nil {
 		c.noteOrders(r.Orders)
 	}
+	if r.SingleWriters != nil {
+		c.noteSingleWriters(r.SingleWriters)
+	}
 	c.noteResult(r)
 	return nil
 }

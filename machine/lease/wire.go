@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/machine/rescue"
 	"github.com/federator/federator/peering/machinetoken"
 )
@@ -75,6 +76,9 @@ type Report struct {
 	// Orders replace all earlier ones unless they are nil. The first report has an empty list, which says that the replica
 	// accepts [Update.Arrivals].
 	Orders []Order `json:"orders,omitzero"`
+	// SingleWriters are the services with one writer among those whose checks have never passed. Their servers are standbys, and
+	// register all the same, so that the primary can recognize their replication.
+	SingleWriters []catalog.ServiceName `json:"singleWriters,omitempty"`
 	// Alarm says that endpoints were lost, or are no longer. Their list could be far longer than those of the machines' connections.
 	Alarm bool `json:"alarm,omitempty"`
 	// Stranded has those of [Update.Dialed] that are detoured or lost. Unless it is nil, it replaces all earlier ones.

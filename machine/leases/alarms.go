@@ -23,7 +23,7 @@ func (k *Keeper) raiseAlarms(ctx context.Context) {
 			return
 		case <-watch.Changed():
 		}
-		if changes := watch.Take(); !changes.All && !changes.Conditions && !slices.ContainsFunc(changes.Services, k.hasStaleBackend) {
+		if changes := watch.Take(); !changes.All && !changes.Conditions && !slices.ContainsFunc(changes.Services, k.mayStrand) {
 			continue
 		}
 		began := time.Now()
@@ -61,10 +61,10 @@ func (k *Keeper) connected() (machines []func(lease.Report)) {
 	return machines
 }
 
-// hasStaleBackend reports whether a probe can have found an endpoint of a service to be lost.
-func (k *Keeper) hasStaleBackend(name catalog.ServiceName) bool {
+// mayStrand reports whether a change of a service's health can strand connections.
+func (k *Keeper) mayStrand(name catalog.ServiceName) bool {
 	s := k.Catalog.Service(name)
-	return s != nil && slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return b.Stale })
+	return s != nil && slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return b.Stale || b.Role == catalog.NotPrimary })
 }
 
 // strandedOf answers [lease.Update.Dialed].

@@ -77,21 +77,40 @@ func (k *Keeper) Arrivals(selects func(catalog.ServiceName) bool) (endpoints []*
 	return endpoints
 }
 
-// sendOrders runs until ctx ends. It looks at the leases only while anything is taken out of service on purpose.
+// sendOrders runs until ctx ends. It looks at the leases only while anything is taken out of service on purpose, and when a service
+// with one writer has changed.
 func (k *Keeper) sendOrders(ctx context.Context) {
-	for wasActive := false; wait.Poll(ctx, orderEvery); {
-		isActive := IsAnythingWithdrawn(k.Catalog)
-		if isActive || wasActive {
-			orders := NewOrders(k.Catalog, k.Self)
-			k.change(func(time.Time) {
-				if k.table == nil {
-					return
-				}
-				for c := range k.table.clients {
-					orders.send(c)
-				}
-			})
+	watch := k.Catalog.Watch()
+	defer watch.Close()
+	var writers []*catalog.Service
+	var due <-chan time.Time // nil unless anything was withdrawn in the last round
+	for {
+		isDue := false
+		select {
+		case <-ctx.Done():
+			return
+		case <-due:
+			isDue = true
+			due = nil
+		case <-watch.Changed():
+			watch.Take()
 		}
-		wasActive = isActive
+		before := writers
+		writers = slices.DeleteFunc(k.Catalog.SingleWriters(), func(s *catalog.Service) bool { return s.Backends == nil })
+		if due == nil && IsAnythingWithdrawn(k.Catalog) {
+			due = wait.NextPoll(ctx, orderEvery)
+		}
+		if !isDue && slices.Equal(before, writers) {
+			continue
+		}
+		orders := NewOrders(k.Catalog, k.Self)
+		k.change(func(time.Time) {
+			if k.table == nil {
+				return
+			}
+			for c := range k.table.clients {
+				orders.send(c)
+			}
+		})
 	}
 }

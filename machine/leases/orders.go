@@ -39,6 +39,7 @@ func NewOrders(c *catalog.Catalog, self catalog.Replica) *Orders {
 
 // send gives a client its orders if they have changed. A client that has reported no callers gets none.
 func (o *Orders) send(c *client) {
+	c.tellSingleWriters(o.cond)
 	if c.arrivals == nil {
 		return
 	}
@@ -51,6 +52,19 @@ func (o *Orders) send(c *client) {
 	if len(next)+len(c.orders) > 0 && !reflect.DeepEqual(next, c.orders) {
 		c.orders = next
 		c.send(lease.Report{Orders: next})
+	}
+}
+
+// tellSingleWriters sends [lease.Report.SingleWriters].
+func (c *client) tellSingleWriters(cond *catalog.Conditions) {
+	var services []catalog.ServiceName
+	for _, w := range c.waiting {
+		if policy, _ := cond.Policy(w.Service); policy.SingleWriter {
+			services = append(services, w.Service)
+		}
+	}
+	if len(services) > 0 {
+		c.send(lease.Report{SingleWriters: services})
 	}
 }
 
@@ -68,6 +82,7 @@ func (o *Orders) Of(r lease.Registration, id string) lease.Order {
 	order.Key = r.Key()
 	policy, _ := o.cond.Policy(s.Name)
 	order.Ignored = policy.IgnoredNetworks()
+	o.evict(&order, s)
 	for _, b := range s.Backends {
 		for _, w := range b.Withheld {
 			if b.Set.Cluster == o.self.Cluster && w.Endpoint.ID == id {
@@ -79,6 +94,26 @@ func (o *Orders) Of(r lease.Registration, id string) lease.Order {
 		}
 	}
 	return order
+}
+
+// evict adds to an order if the service has one writer, and that is leaving this region or has left it.
+func (o *Orders) evict(order *lease.Order, s *catalog.Service) {
+	switch p := s.Primary; {
+	case s.Deposes(o.self.Region, o.cond):
+		order.Evict = lease.EvictDeposed
+	case p != nil && p.Region == o.self.Region && p.To != "" && p.To != p.Region:
+		order.Evict = lease.EvictForSwitch
+		for _, b := range s.Backends {
+			for e := range b.WithWithheld() {
+				if b.Region == p.To {
+					order.Spared = append(order.Spared, e.Address)
+				}
+			}
+		}
+	default:
+		return
+	}
+	order.Share = locality.Unit
 }
 
 // servesElsewhere is false if maintenance was forced on the last endpoint. Its clients would have nowhere to go.

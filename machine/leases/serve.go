@@ -161,7 +161,11 @@ func (k *Keeper) receive(ctx context.Context, s *session, t *table, c *client) e
 				s.send(lease.Report{Refusal: &lease.Refusal{Reason: fmt.Sprintf("%.500s", err.Error()), Permanent: true}})
 				return err
 			}
-			k.changeAndWake(func(now time.Time) { t.apply(c, *update, now) })
+			cond := k.Catalog.Conditions()
+			k.changeAndWake(func(now time.Time) {
+				t.apply(c, *update, now)
+				c.tellSingleWriters(cond)
+			})
 		}
 		*update = lease.Update{}
 		if !limiter.AllowN(now, 1) && !wait.For(ctx, time.Second/framesPerSecond) {

@@ -91,7 +91,7 @@ type endpoint struct {
 	address    netip.Addr
 	stopChecks context.CancelFunc
 	result     check.Result // guarded by the registrar's lock
-	passed     bool         // the checks have all passed at some time; guarded like result
+	passed     bool         // the checks have all passed at some time, or it is a standby; guarded like result
 }
 
 // New returns a registrar without services.
@@ -118,9 +118,10 @@ func (r *Registrar) Run(ctx context.Context) (registered bool) {
 	r.look()
 	for {
 		r.reconcile(ctx)
+		_, leasesChanged := r.config.Leases.Status() // first, because send depends on the status
 		status := r.send()
 		registered = registered || len(r.sent) > 0
-		leases, leasesChanged := r.config.Leases.Status()
+		leases, _ := r.config.Leases.Status()
 		r.report(status, leases)
 		if !r.awaitChange(ctx, leasesChanged, looks.C) {
 			return registered
@@ -259,9 +260,11 @@ func (r *Registrar) send() (status Status) {
 	var registrations []lease.Registration
 	var watched []callers.Endpoint
 	var failures []lease.Failure
+	leases, _ := r.config.Leases.Status()
 	r.mu.Lock()
 	for _, key := range slices.Sorted(maps.Keys(r.endpoints)) {
 		e := r.endpoints[key]
+		e.passed = e.passed || e.result.Health == catalog.Unhealthy && slices.Contains(leases.SingleWriters, e.Name)
 		if e.result.Health != catalog.Healthy {
 			status.Failing = append(status.Failing, fmt.Sprintf("the checks of %s (%s)", e.Name, cmp.Or(e.result.Reason, "no result yet")))
 		}

@@ -19,7 +19,7 @@ const (
 	Left
 	// Detoured endpoints are in a region that has just fallen silent. The connections that retransmit are reset.
 	Detoured
-	// Lost endpoints have the verdict that their region, cluster or node is dead. All their connections are reset.
+	// Lost endpoints have the verdict that their region, cluster or node is dead, or are a former primary. All their connections are reset.
 	Lost
 )
 
@@ -29,10 +29,13 @@ func statesOf(s *catalog.Service, b *catalog.Backend, c *catalog.Conditions) []S
 	isDetoured := c.Detours[b.Region].Moves(s.Name) && slices.ContainsFunc(locality.Resolve(locality.Input{Service: s, Conditions: c}).Omitted,
 		func(o locality.Omission) bool { return o.Cause == locality.Detour && o.Region == b.Region })
 	for i := range states {
+		isListed := !b.IsPod(i) && b.Set.Endpoints[i].Origin == ""
 		isDown := !b.HealthOf(i).Available()
 		switch {
 		case c.CutOff != "" && b.Region != c.Region: // a drill makes the other regions seem lost
 		case c.Reach[b.Region] == catalog.Out, isDown && b.Stale && b.Reported(i).Available(): // only the probes know of its failure
+			states[i] = Lost
+		case isListed && s.Deposes(b.Region, c): // nothing on that server can close them
 			states[i] = Lost
 		case isDetoured:
 			states[i] = Detoured

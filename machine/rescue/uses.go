@@ -25,12 +25,14 @@ type Use struct {
 func Stranded(c *catalog.Catalog) map[netip.AddrPort]State {
 	states := map[netip.AddrPort]State{}
 	cond := c.Conditions()
-	mayBeStranded := func(b catalog.Backend) bool {
-		_, isDetoured := cond.Detours[b.Region]
-		return b.Stale || isDetoured || cond.Reach[b.Region] == catalog.Out
+	mayStrand := func(s *catalog.Service) bool {
+		return slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool {
+			_, isDetoured := cond.Detours[b.Region]
+			return b.Stale || isDetoured || cond.Reach[b.Region] == catalog.Out || s.Deposes(b.Region, cond)
+		})
 	}
 	services := c.Services()
-	if !slices.ContainsFunc(services, func(s *catalog.Service) bool { return slices.ContainsFunc(s.Backends, mayBeStranded) }) {
+	if !slices.ContainsFunc(services, mayStrand) {
 		return states
 	}
 	for _, s := range services {

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/plaintextpb"
 	"github.com/federator/federator/internal/api/presencepb"
+	"github.com/federator/federator/internal/api/primarypb"
 	"github.com/federator/federator/internal/api/publicdnspb"
 	"github.com/federator/federator/internal/api/ratelimitpb"
 	"github.com/federator/federator/internal/api/regionpb"
@@ -142,6 +143,10 @@ var methods = map[string]need{
 	evacuationpb.Evacuations_FindWeakened_FullMethodName: operator,
 	evacuationpb.Evacuations_Start_FullMethodName:        operator,
 	evacuationpb.Evacuations_Stop_FullMethodName:         operator,
+	primarypb.Primaries_List_FullMethodName:              viewer,
+	primarypb.Primaries_Promote_FullMethodName:           operator,
+	primarypb.Primaries_AwaitTerm_FullMethodName:         replica,
+	primarypb.Primaries_GetConfirmation_FullMethodName:   sibling,
 	evacuationpb.Failback_ListHolds_FullMethodName:       viewer,
 	evacuationpb.Failback_Release_FullMethodName:         operator,
 

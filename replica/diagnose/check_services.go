@@ -66,6 +66,9 @@ func (v *View) checkServices() (out []feature.Problem) {
 				Found:    conflict.Message,
 				Action:   "export the service with the same properties in every cluster; until then the oldest export takes precedence (KEP-1645)"})
 		}
+		if s.Primary != nil { // its standbys fail their check on purpose, and failover/primary reports the rest
+			continue
+		}
 		problems, isUnknown := v.checkEndpoints(s, checkErrors)
 		for _, p := range problems {
 			if p.Code == codeNoHealthyEndpoint && v.failsOnlyWhereUnreachable(s) {

@@ -52,6 +52,7 @@ func translateResolutionPolicy(namespace string, created time.Time, spec *v1alph
 	out.Policy.SkipProbes = spec.SkipProbes
 	out.Policy.CloseConnections = spec.CloseConnections
 	out.Policy.IgnoreCallers = spec.IgnoreCallers
+	out.Policy.SingleWriter = spec.SingleWriter
 	out.Policy.Capacity = translateCapacity(spec.Capacity)
 	var spreadErr, failbackErr, outsideErr, requestErr error
 	out.Policy.SpreadWithin, spreadErr = parseDuration("spreadWithin", spec.SpreadWithin)

@@ -126,6 +126,9 @@ type ResolutionPolicySpec struct {
 	// OutsideTraffic lets your DNS provider or CDN ask each region whether it should take the service's traffic. It is off by default.
 	// +optional
 	OutsideTraffic *OutsideTraffic `json:"outsideTraffic,omitempty"`
+	// SingleWriter gives all traffic to one region, the primary. The service's check must pass only on a server that takes writes.
+	// +optional
+	SingleWriter bool `json:"singleWriter,omitempty"`
 	// SkipProbes keeps "federator check --probe" from connecting to the service's endpoints. Health checks go on.
 	// +optional
 	SkipProbes *bool `json:"skipProbes,omitempty"`

@@ -41,7 +41,7 @@ const (
 
 // The tests of test/clusters that start clusters of their own. All others share one federation.
 const (
-	losses        = "^Test(DeadNode|DarkRegion|NodeDaemon|EitherOfTwoRegions|RegionOutlives|UpgradeFrom)"
+	losses        = "^Test(DeadNode|DarkRegion|Postgres|NodeDaemon|EitherOfTwoRegions|RegionOutlives|UpgradeFrom)"
 	plainClient   = "^TestPlainClientLosesNoCallWhile" // beside other clusters, an import lags too long for it
 	withProxies   = "^Test(Sidecar|Programs|InstallEnablesSidecars|AnApplicationForIstio|IngressCluster)"
 	installations = "^Test(Expose|Helm|Networks|Providers|IPv4Federation)"

@@ -43,7 +43,7 @@ func inDescription(text string) string {
 // InAudit removes the content of a written object from an entry, unless its kind has no headers.
 func InAudit(e *pb.AuditEntry) {
 	plain := []catalog.ObjectKind{catalog.KindPolicy, catalog.KindEvacuation, catalog.KindExportRule, maintenance.StoredAs,
-		catalog.KindScopedEvacuation, catalog.KindFailbackRelease}
+		catalog.KindScopedEvacuation, catalog.KindFailbackRelease, catalog.KindPrimary}
 	kind, _, _ := strings.Cut(e.GetSubject(), "/")
 	if strings.HasPrefix(e.GetDetail(), "{") && !slices.Contains(plain, catalog.ObjectKind(kind)) {
 		e.Detail = ""

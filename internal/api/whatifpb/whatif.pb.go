@@ -610,9 +610,9 @@ func (x *Destination) GetAfterPercent() float64 {
 type Broken struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// "no-endpoints", "panic", "dependency" or "egress-gateway".
+	// "no-endpoints", "panic", "promotion", "dependency" or "egress-gateway".
 	Cause string `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
-	// The chain of calls from the service to the one that is lost. It is empty for "no-endpoints" and "panic".
+	// The chain of calls from the service to the one that is lost. It is empty for the first three causes.
 	Calls []string `protobuf:"bytes,3,rep,name=calls,proto3" json:"calls,omitempty"`
 	// The same as a sentence.
 	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`

@@ -16,6 +16,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 		a.drillCmd(),
 		a.evacuateCmd(),
 		a.failbackCmd(),
+		a.promoteCmd(),
 		a.whatIfCmd(),
 	}
 }
