@@ -73,6 +73,8 @@ func Set(
 			return "", "", nil
 		case want.Asked() && want.Form == "":
 			return "", "", &Refusal{namespace + "/" + name, want.Message}
+		case found != nil && found.Reason == keptname.ReasonForbidden && want.Asked():
+			return "", "", &Refusal{namespace + "/" + name, found.Message}
 		case found != nil && want.Asked() && strings.Contains(found.Message, want.Message): // also if the name cannot fail over yet
 			return want.Form, found.Message, nil
 		case !wait.For(ctx, pollInterval):

@@ -38,8 +38,6 @@ spec:
       command: [/bin/sleep, infinity]
       env: [{name: PGHOST, value: /tmp}, {name: REGION, value: %[2]s}]
       readinessProbe: {exec: {command: [/bin/dash, -c, %[3]q]}, periodSeconds: 1, timeoutSeconds: 10}
----
-{apiVersion: federator.dev/v1alpha1, kind: ResolutionPolicy, metadata: {name: db}, spec: {service: db, singleWriter: true}}
 `
 
 const postgresWriter = `{apiVersion: v1, kind: Pod, metadata: {name: %s}, spec: {terminationGracePeriodSeconds: 0,
@@ -69,7 +67,9 @@ func TestPostgresHasOneWriter(t *testing.T) {
 			out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
 			return string(out), err
 		},
-		Address: func(region string) string { return kubectl(region, "get", "pod", "db", "-o", "jsonpath={.status.podIP}") },
+		Address: func(region string) string {
+			return kubectl(region, "get", "pod", "db", "-o", "jsonpath={.status.podIP}")
+		},
 		Federator: func(region string, args ...string) (string, error) {
 			out, err := exec.CommandContext(t.Context(), s.binary, slices.Concat([]string{"--kubeconfig", s.kubeconfig, "--context", region}, args)...).Output()
 			if exit, failed := err.(*exec.ExitError); failed {
@@ -98,7 +98,7 @@ func TestPostgresHasOneWriter(t *testing.T) {
 		})
 	}
 	db.Create()
-	s.succeeds("", "export db -n shop --context west --context east")
+	s.succeeds("", "export db --single-writer -n shop --context west --context east")
 	s.awaitDaemons(s.clusters...)
 	for _, c := range s.clusters {
 		for kind, script := range postgres.Writers {

@@ -31,6 +31,7 @@ const exportsAtOnce = 8
 type exportOptions struct {
 	namespace, keepName            string
 	all, print, remove, force, yes bool
+	singleWriter                   bool
 	within                         time.Duration
 	selector                       string
 	except                         []string
@@ -83,6 +84,8 @@ func (o *exportOptions) validate(args []string) error {
 		return usage.Errorf("--keep-name=%s: expected overflow, full or off", o.keepName)
 	case o.remove && (o.print || o.all || o.keepName != ""):
 		return usage.Errorf("--delete cannot be combined with --all, --keep-name or --print")
+	case o.singleWriter && (o.all || o.remove || o.form() != ""):
+		return usage.Errorf("--single-writer requires one Service, and cannot be combined with --delete or a kept name")
 	case o.print && o.keepName == keepNameOff:
 		return usage.Errorf("--print cannot be combined with --keep-name=off; remove the annotation from your manifest")
 	}
@@ -104,7 +107,7 @@ federator adds one key to the Service's selector. Repeat --context for each clus
 
 --all and --selector skip the Services of StatefulSets, of pods with volume claims, and
 of kube-system, because another cluster's database has other data. Name such a Service
-to export it.
+to export it. If it leads to the primary of a replicated database, add --single-writer.
 
 The command reports why an export is not accepted: for example, the Service does not
 exist, or an export rule denies it. It also reports conflicts with exports from other
@@ -127,6 +130,7 @@ clusters. You can create and delete the ServiceExport with kubectl instead.`,
 	o.addSelection(f, "export the Services that the namespace has now, except those that may store data")
 	f.StringVar(&o.keepName, "keep-name", "", "let the Service's ordinary name fail over, in the `form` overflow or full; off ends that")
 	f.Lookup("keep-name").NoOptDefVal = string(catalog.KeptOverflow)
+	f.BoolVar(&o.singleWriter, "single-writer", false, "give all traffic to the one cluster whose pod takes writes, with a ResolutionPolicy")
 	f.BoolVar(&o.print, "print", false, "print the manifests, and change nothing")
 	f.BoolVar(&o.remove, "remove", false, "stop exporting the Service") // aliases.go also offers it as --delete
 	f.BoolVar(&o.force, "force", false, "with --delete or --keep-name=off, go on even if the Service's name stops working")
@@ -173,6 +177,13 @@ func (a *app) export(ctx context.Context, o *exportOptions, args []string) error
 	}
 	if o.print {
 		return a.printManifests(ctx, o, jobs)
+	}
+	if o.singleWriter {
+		for _, j := range jobs { // in all clusters first, so that no export is served without it
+			if err := keeping.SetSingleWriter(ctx, j.cluster, o.namespace, j.name); err != nil {
+				return err
+			}
+		}
 	}
 	progress, several := a.Progress, o.all || len(contexts) > 1
 	if several {
@@ -245,7 +256,8 @@ func (a *app) selected(ctx context.Context, c *laptop.Cluster, o *exportOptions,
 	names = slices.DeleteFunc(names, func(name string) bool {
 		skip := stateful[name] != "" && !slices.Contains(unskipped, name)
 		if skip {
-			fmt.Fprintf(a.Err, "%s/%s is skipped, because %s; name it if all clusters have the same data\n", o.namespace, name, stateful[name])
+			fmt.Fprintf(a.Err, "%s/%s is skipped, because %s; name it if all clusters have the same data, with --single-writer if only one takes writes\n",
+				o.namespace, name, stateful[name])
 		}
 		return skip
 	})
@@ -318,6 +330,13 @@ func (a *app) printManifests(ctx context.Context, o *exportOptions, jobs []*expo
 		}
 		if err != nil {
 			return err
+		}
+		if o.singleWriter {
+			policy, err := keeping.SingleWriterPolicy(ctx, j.cluster, o.namespace, j.name)
+			if err != nil {
+				return err
+			}
+			objects = append(objects, policy.Object)
 		}
 		objects = append(objects, more...)
 	}
