@@ -93,6 +93,7 @@ var Stored = map[string]Entry{
 		"ignoreCallers":    22,
 		"outsideTraffic":   20,
 		"regionGroups":     19,
+		"singleWriter":     25,
 		"skipProbes":       20,
 		"spreadWithin":     19,
 		"testRequest":      20,

@@ -34,9 +34,13 @@ func TestPostgresHasOneWriter(t *testing.T) {
 			return []string{"setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "env", "-C", homes[region],
 				"PGHOST=" + homes[region], "REGION=" + region, "sh", "-c", postgres.Environment + script}
 		},
-		Run:       func(region string, argv []string) (string, error) { return outcome(w.Machine(region, "db").Exec(argv...)) },
-		Address:   func(region string) string { return w.Machine(region, "db").Address() },
-		Federator: func(region string, args ...string) (string, error) { return outcome(w.Replica(region).CLI(args...)) },
+		Run: func(region string, argv []string) (string, error) {
+			return outcome(w.Machine(region, "db").Exec(argv...))
+		},
+		Address: func(region string) string { return w.Machine(region, "db").Address() },
+		Federator: func(region string, args ...string) (string, error) {
+			return outcome(w.Run(append([]string{"--socket", w.Replica(region).Sock}, args...)...))
+		},
 		Written: func() map[string]string {
 			written := map[string]string{}
 			for name, p := range writers {

@@ -375,6 +375,10 @@ spec:
                 - message: 'a policy stays with its service: delete it and create
                     another'
                   rule: self == oldSelf
+              singleWriter:
+                description: SingleWriter gives all traffic to one region, the primary.
+                  The service's check must pass only on a server that takes writes.
+                type: boolean
               skipProbes:
                 description: SkipProbes keeps "federator check --probe" from connecting
                   to the service's endpoints. Health checks go on.
