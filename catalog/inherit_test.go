@@ -39,7 +39,7 @@ func TestServicePolicyInheritsUnsetFields(t *testing.T) {
 
 // A new field of a policy must be inherited, or be refused in the default policy.
 func TestEveryFieldIsInherited(t *testing.T) {
-	onlyForServices := []string{"Inherit", "OutsideTraffic", "TestRequest"}
+	onlyForServices := []string{"Inherit", "OutsideTraffic", "TestRequest", "SingleWriter"}
 	for field := range reflect.TypeFor[Policy]().Fields() {
 		var defaults Policy
 		switch value := reflect.ValueOf(&defaults).Elem().FieldByIndex(field.Index); value.Kind() {
@@ -49,6 +49,8 @@ func TestEveryFieldIsInherited(t *testing.T) {
 			value.Set(reflect.MakeSlice(field.Type, 1, 1))
 		case reflect.Map:
 			value.Set(reflect.MakeMap(field.Type))
+		case reflect.Bool:
+			value.SetBool(true)
 		default:
 			value.SetUint(1)
 		}

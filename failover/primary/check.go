@@ -39,13 +39,14 @@ func Check(facts *feature.Facts) (out []feature.Problem) {
 func examine(s *catalog.Service, c *catalog.Conditions) (out []feature.Problem) {
 	p, writers := s.Primary, s.Writers(c)
 	promote := "federator promote " + s.Name.String()
+	look := "see the servers with: federator endpoints " + s.Name.String() + "; "
 	if len(writers) > 1 {
 		out = append(out, feature.Problem{
 			Code:     codeTwoPrimaries,
 			Expected: "the health check passes only on the server that takes writes",
 			Found:    fmt.Sprintf("it passes in %s; the traffic goes to %s", strings.Join(writers, " and "), cmp.Or(p.Serving, "none of them")),
-			Action: "if it passes on a standby, correct the check; otherwise save the writes that only the wrong primary has, and make it a standby. " +
-				"To give another region the traffic, run: " + promote + " --to REGION --force",
+			Action: look + "if the check passes on a standby, correct it; otherwise save the writes that only the wrong primary has, " +
+				"and make that a standby. To give another region the traffic, run: " + promote + " --to REGION --force",
 		})
 	}
 	stopped := feature.Problem{Code: codeNoPrimary, Expected: "one region gets the traffic"}
@@ -55,7 +56,7 @@ func examine(s *catalog.Service, c *catalog.Conditions) (out []feature.Problem) 
 			Code:     codeNoStandby,
 			Expected: "another region has a server that runs, and takes no writes",
 			Found:    "none has been seen beside the primary in " + p.Region,
-			Action:   "start the standby, and register or export it with the same name and check; see them with: federator endpoints " + s.Name.String(),
+			Action:   look + "start the standby, and register or export it with the same name and check",
 			Since:    time.Unix(0, p.Version.HLC),
 		}}
 	case state == Serving, state == Undecided && len(writers) > 1:
@@ -66,14 +67,13 @@ func examine(s *catalog.Service, c *catalog.Conditions) (out []feature.Problem) 
 		stopped.Action = fmt.Sprintf("wait if the switch is still running; otherwise undo it with --undo, or finish it: %s --to %s", promote, p.To)
 	case state == Unconfirmed:
 		stopped.Found = c.Region + " was the primary, but has heard from no other region since it started"
-		stopped.Action = fmt.Sprintf("only if no other region has been promoted meanwhile, run: %s --to %s --force", promote, c.Region)
+		stopped.Action = fmt.Sprintf("see the regions with: federator status; only if no other region has been promoted meanwhile, run: %s --to %s --force", promote, c.Region)
 	case len(writers) == 1:
 		stopped.Found = fmt.Sprintf("only %s takes writes, and it may be an old primary that lacks the latest ones", writers[0])
-		stopped.Action = fmt.Sprintf("only if it has the latest data, run: %s --to %s --force", promote, writers[0])
+		stopped.Action = look + fmt.Sprintf("only if that one has the latest data, run: %s --to %s --force", promote, writers[0])
 	default:
 		stopped.Found = "no server passes its check" + inRegion(p.Region)
-		stopped.Action = "start the primary again, or promote a standby with the database's own tools; see the servers with: federator endpoints " +
-			s.Name.String()
+		stopped.Action = look + "start the primary again, or promote a standby with the database's own tools"
 	}
 	return append(out, stopped)
 }
