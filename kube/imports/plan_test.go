@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -221,6 +222,7 @@ func TestAnEndpointThatLosesItsTrafficStaysListed(t *testing.T) {
 		"a ramp":        {drill(750_000), 1, 5},
 		"a full drill":  {drill(1_000_000), 0, 6},
 		"an evacuation": {func(in *Input) { in.Service.Evacuations = testcatalog.Evacuations("us-east") }, 0, 6},
+		"a nearer one":  {func(in *Input) { in.Conditions.RTT["eu-central"] = time.Millisecond }, 0, 0},
 		"a lost region": {func(in *Input) { in.Conditions.Reach["us-east"] = catalog.Out }, 0, 0},
 	} {
 		s := newImportingCluster(t, backend("east-1@us-east/a", healthy(6)), backend("eu-1@eu-central/a", healthy(3)))

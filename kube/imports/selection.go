@@ -282,19 +282,24 @@ func (c *chooser) addUnready(s *selection, parts []part, bins []bin) {
 	}
 }
 
-// keepListed adds the working endpoints that a ramp, a drill or an evacuation has taken the traffic from, as not ready. Cilium resets the
-// connections of an endpoint that leaves the slices, which is right only if it is lost. A lane cannot stay; see [withoutStrayPorts].
+// keepListed adds the working endpoints that a ramp, a drill or an evacuation is taking the traffic from, as not ready, because Cilium resets
+// the connections of an endpoint that leaves the slices. A standby leaves with its share, or each detour would leave a trace. A lane cannot
+// stay; see [withoutStrayPorts].
 func (c *chooser) keepListed(s *selection, in *Input, service *catalog.Service) {
 	isMember := make(map[netip.Addr]bool, len(s.members))
 	for i := range s.members {
 		isMember[s.members[i].address()] = true
 	}
+	stays := map[string]bool{} // by region
+	for loc := range c.localities {
+		stays[loc.Region] = stays[loc.Region] || loc.Weight > 0
+	}
+	for _, o := range c.res.Omitted {
+		stays[o.Region] = stays[o.Region] || o.Cause == locality.Drilled || o.Cause == locality.Evacuated
+	}
 	for i := range service.Backends {
 		b := &service.Backends[i]
-		isLost := slices.ContainsFunc(c.res.Omitted, func(o locality.Omission) bool {
-			return o.Region == b.Region && o.Cause != locality.Drilled && o.Cause != locality.Evacuated
-		})
-		if isLost || in.topology().Remote(b.Region) {
+		if !stays[b.Region] || in.topology().Remote(b.Region) {
 			continue
 		}
 		for j := range b.Set.Endpoints {
