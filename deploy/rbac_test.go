@@ -103,6 +103,11 @@ func used(t *testing.T) map[need]string {
 			out[need{"certificates.k8s.io", resource, verb}] = "the dynamic client of kube/podsigner"
 		}
 	}
+	for _, group := range []string{"elbv2.k8s.aws", "eks.amazonaws.com"} {
+		for _, verb := range []string{"list", "watch"} {
+			out[need{group, "targetgroupbindings", verb}] = "targetgroups.go"
+		}
+	}
 	const synced = "the dynamic client of replica/objectsync"
 	for _, r := range objectsync.Resources() {
 		out[need{r.Group, r.Resource, "list"}], out[need{r.Group, r.Resource, "watch"}] = synced, synced
@@ -190,7 +195,7 @@ func TestNothingIsGrantedThatNobodyNeeds(t *testing.T) {
 			"httproutes", "httproutes/status", "grpcroutes", "grpcroutes/status", "referencegrants", "trafficpolicies", "trafficpolicies/status", "telemetrypolicies", "telemetrypolicies/status",
 			"accesspolicies", "accesspolicies/status", "mtlspolicies", "mtlspolicies/status", "rollouts", "rollouts/status", "customresourcedefinitions",
 			"namespacepolicies", "namespacepolicies/status", "federationpolicies", "federationpolicies/status", "egressgateways", "egressgateways/status",
-			"evacuations", "evacuations/status", "endpointslices/restricted"},
+			"evacuations", "evacuations/status", "endpointslices/restricted", "targetgroupbindings"},
 		"Role": {"secrets", "configmaps", "statefulsets", "leases"},
 	} {
 		granted := rules(t, kind)

@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -31,6 +32,8 @@ type Cluster struct {
 	monitor *apiMonitor
 	// listWatcher makes the requests of [Cluster.NewInformer].
 	listWatcher dynamic.Interface
+	// targetGroups are the informers of [Cluster.WatchTargetGroups].
+	targetGroups []cache.SharedIndexInformer
 }
 
 // New creates the clients and informers of a cluster. It does not contact the API server.
@@ -84,6 +87,11 @@ func (c *Cluster) NewInformer(resource schema.GroupVersionResource) cache.Shared
 
 // Run runs the requested informers until done is closed.
 func (c *Cluster) Run(done <-chan struct{}) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for _, informer := range c.targetGroups {
+		running.Go(func() { informer.Run(done) })
+	}
 	c.CoreInformers.Start(done)
 	c.MCSInformers.Start(done)
 	if c.monitor != nil {

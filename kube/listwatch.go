@@ -155,9 +155,13 @@ func (lw *retryingListWatch) relisted() bool {
 	return true
 }
 
-// optional reports whether a path belongs to a kind whose CRD is optional: one of federator, or of the Gateway API.
+// optional reports whether a path belongs to a kind whose CRD is optional: one of federator, or of another product.
 func optional(path string) bool {
-	return strings.HasPrefix(path, "/apis/federator.dev/") || ofGatewayAPI(path)
+	return strings.HasPrefix(path, "/apis/federator.dev/") || ofOtherProduct(path)
+}
+
+func ofOtherProduct(path string) bool {
+	return ofGatewayAPI(path) || strings.HasSuffix(path, "/targetgroupbindings")
 }
 
 func ofGatewayAPI(path string) bool {
@@ -372,9 +376,9 @@ func (t *retryingTransport) classify(request informerRequest, resp *http.Respons
 		return &fault{since: now,
 			err: fmt.Errorf("kubernetes: the API server does not accept the credentials of this replica (401 at %s %s)", verb, resource)}, false
 	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable:
-		// Another product installs the Gateway API. A broken installation must not stop the exports.
+		// Another product's broken installation must not stop the exports.
 		return &fault{since: now, err: fmt.Errorf("kubernetes: the API server answers %s to %s %s", resp.Status, verb, resource),
-			serverDown: !ofGatewayAPI(request.path)}, true
+			serverDown: !ofOtherProduct(request.path)}, true
 	}
 	return nil, false
 }

@@ -94,6 +94,11 @@ func Set(
 // whether a condition is up to date.
 func decisionOf(ctx context.Context, c *laptop.Cluster, export *mcsv1beta1.ServiceExport) (keptname.Decision, error) {
 	n, err := nameOf(ctx, c, export.Namespace, export.Name)
+	// Only the replicas read TargetGroupBindings.
+	found := meta.FindStatusCondition(export.Status.Conditions, keptname.Condition)
+	if err == nil && found != nil && strings.Contains(found.Message, keptname.PodTargets) {
+		n.Service = keptname.WithIPTargets(n.Service)
+	}
 	return keptname.Decide(export.Annotations, n.Service, n.Pods, n.Own), err
 }
 

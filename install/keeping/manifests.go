@@ -21,7 +21,8 @@ import (
 const FullFormCosts = `While federator holds a name in the full form, as during a drill:
 - Prometheus loses the targets of a ServiceMonitor. A PodMonitor keeps them.
 - Egress policies that name the Service, as on EKS or with Cilium's toServices, may lose its pods.
-- A deployment that removes the key from the selector, as a server-side apply does, brings the calls back.`
+- A deployment that removes the key from the selector, as a server-side apply does, brings the calls back.
+  In Flux, add /spec/selector of the Service to spec.ignore.`
 
 // Manifests returns the objects that export a Service and keep its name in a form, which may be empty. It changes nothing.
 // sameData is that of [Set].

@@ -93,6 +93,7 @@ type Source struct {
 	needed, optional []cache.DoneChecker
 	published        func(catalog.ServiceName) *catalog.EndpointSet
 	lacking          func(resource string) (since time.Time, err error) // why a resource is unreadable
+	hasIPTargets     func(catalog.ServiceName) bool
 }
 
 var _ source.Source = (*Source)(nil)
@@ -112,7 +113,7 @@ func (o objects) allNodes() []*corev1.Node {
 func New(o Options) (*Source, error) {
 	s := &Source{
 		name: o.Name, link: o.Link, log: o.Log.With("cluster", o.Name), dirty: newDirty(), verdicts: newVerdicts(),
-		lacking: o.Cluster.Lacking, builtin: o.Builtin, deadNodes: o.DeadNodes,
+		lacking: o.Cluster.Lacking, hasIPTargets: o.Cluster.HasIPTargets, builtin: o.Builtin, deadNodes: o.DeadNodes,
 	}
 	s.published = func(catalog.ServiceName) *catalog.EndpointSet { return nil }
 	if o.Published != nil {
@@ -150,6 +151,9 @@ func New(o Options) (*Source, error) {
 		} else {
 			s.needed = append(s.needed, registration.HasSyncedChecker())
 		}
+	}
+	if err := o.Cluster.WatchTargetGroups(s.dirty.markService); err != nil {
+		return nil, err
 	}
 	if o.Sidecars != nil {
 		return s, s.watchSidecars(o, slices)

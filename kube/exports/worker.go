@@ -149,6 +149,9 @@ func (w *worker) objectsOf(name catalog.ServiceName, export *mcs.ServiceExport) 
 	// The pods Service is read first, because it records the key only after the Service has got it.
 	in.podsService, _ = w.objects.serviceWithSlices(name.Namespace + "/" + keptname.PodsService(name.Name))
 	in.service, in.slices = w.objects.serviceWithSlices(name.String())
+	if in.service != nil && export != nil && export.Annotations[keptname.Annotation] != "" && w.hasIPTargets(name) {
+		in.service = keptname.WithIPTargets(in.service)
+	}
 	if w.sidecars != nil {
 		in.sidecar = w.sidecars.marker(name.Namespace, w.published(name)) // finds the endpoints whose pods have a sidecar
 	}

@@ -65,6 +65,8 @@ func sourceWithoutInformers() *Source {
 		dirty:    newDirty(),
 		verdicts: newVerdicts(),
 		lacking:  new(kube.Cluster).Lacking,
+
+		hasIPTargets: new(kube.Cluster).HasIPTargets,
 	}
 	s.metrics, _ = newMetrics(nil, s.verdicts)
 	store, listed := func() cache.Store { return cache.NewStore(cache.MetaNamespaceKeyFunc) }, func() bool { return true }

@@ -3,6 +3,9 @@ package imports
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
 	"net/netip"
 	"slices"
 	"time"
@@ -107,8 +110,13 @@ func (p *planner) planHold(wanted, holds bool) {
 			Message: "calls must leave the Service's own pods, so its selector has the key " + keptname.Key})
 	}
 	// The record of the key is written after the key and removed before it. A record without the key means that it was taken away.
-	// Without a record the key is added again, as it must be for pods that are forbidden.
-	record := wanted && (held || takes || k.Form == catalog.KeptYielded) && !p.forbidsOwnPods()
+	// Without a record the key is added again, as it must be for a new move, and for pods that are forbidden.
+	record := ""
+	if wanted && !p.forbidsOwnPods() {
+		if moves := p.moves(); held || takes || k.Form == catalog.KeptYielded && k.podsService.Annotations[keptname.Key] == moves {
+			record = moves
+		}
+	}
 	switch have := k.podsService; {
 	case k.service == nil || !keptname.SelectsPods(k.service) || !wanted && !holds:
 		if have != nil && have.DeletionTimestamp == nil {
@@ -129,7 +137,23 @@ func (p *planner) planHold(wanted, holds bool) {
 	}
 }
 
-func (k *keptFacts) fillPodsService(s *corev1.Service, record bool) *corev1.Service {
+// moves returns a digest of all that takes calls from the own pods. Weights may do so forever, so the end of one move cannot be awaited.
+func (in *Input) moves() string {
+	policy, _ := in.Conditions.Policy(in.Name)
+	all := []any{policy, in.kept.onDeadNodes, len(in.ownBackend().Withheld) > 0}
+	for _, d := range in.Conditions.Drills {
+		if d.Scope.Concerns(in.Name) {
+			all = append(all, d.ID)
+		}
+	}
+	for _, e := range in.Service.Evacuations {
+		all = append(all, e.Object.Version)
+	}
+	text, _ := json.Marshal(all) // it has only plain values
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(text))
+}
+
+func (k *keptFacts) fillPodsService(s *corev1.Service, record string) *corev1.Service {
 	spec := &k.service.Spec
 	s.OwnerReferences = []metav1.OwnerReference{ownedBy(k.service)}
 	s.Spec.Selector = keptname.OwnSelector(k.service)
@@ -139,8 +163,8 @@ func (k *keptFacts) fillPodsService(s *corev1.Service, record bool) *corev1.Serv
 		s.Spec.Ports[i].NodePort = 0
 	}
 	delete(s.Annotations, keptname.Key)
-	if record {
-		metav1.SetMetaDataAnnotation(&s.ObjectMeta, keptname.Key, "true")
+	if record != "" {
+		metav1.SetMetaDataAnnotation(&s.ObjectMeta, keptname.Key, record)
 	}
 	return s
 }

@@ -100,6 +100,33 @@ func TestHeldNameYieldsUntilTheCallsMayReturn(t *testing.T) {
 	s.expectHeld(t, true)
 }
 
+// Weights hold a name all the time, so the calls never return between two moves.
+func TestNameThatWeightsHoldIsHeldAgainForEachMove(t *testing.T) {
+	for name, move := range map[string]func(*store){
+		"a drill": func(s *store) { s.evacuate(catalog.Scope{Region: "us-west"}) },
+		"an evacuation": func(s *store) {
+			s.in.Service.Evacuations = []*catalog.ActiveEvacuation{{
+				ScopedEvacuation: catalog.ScopedEvacuation{Scope: catalog.Scope{Region: "us-west"}}, Object: &catalog.Object{}, Share: 1_000_000,
+			}}
+		},
+		"other weights": func(s *store) { s.in.Conditions.Policies[checkout.String()].Weights["us-west"] = 0 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newImportingCluster(t)
+			s.setKept(t, catalog.KeptFull, keptAtHome(healthy(2)), keptAbroad())
+			s.weighEqually()
+			for range 2 {
+				s.settleSlowly(t)
+				s.expectHeld(t, true)
+				s.applyKept(Write{Verb: RemoveKey, Object: s.in.kept.service})
+				s.settleSlowly(t)
+				s.expectHeld(t, false)
+				move(s)
+			}
+		})
+	}
+}
+
 // A server-side apply removes the key. Calls to forbidden pods must end again, and the export must say that they can happen.
 func TestHeldNameDoesNotYieldToForbiddenPods(t *testing.T) {
 	s := newHeldName(t)

@@ -45,7 +45,11 @@ func (w *Writer) readKeptName(in *Input) {
 	}
 	k.ownSlices, k.podSlices, _ = keptname.Separate(w.own.exportedSlices(in.Name))
 	if k.service != nil && k.service.Spec.Type != corev1.ServiceTypeExternalName {
-		k.Decision = keptname.Decide(annotations, k.service, k.podsService, k.ownSlices)
+		service := k.service
+		if w.cfg.Kube.HasIPTargets(in.Name) {
+			service = keptname.WithIPTargets(service)
+		}
+		k.Decision = keptname.Decide(annotations, service, k.podsService, k.ownSlices)
 	}
 	if k.Form.Asked() != catalog.KeptFull && k.podsService == nil {
 		return

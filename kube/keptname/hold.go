@@ -24,7 +24,7 @@ import (
 //
 // It gives the name back in the reverse order. Each step waits until the slices show the one before, so no call fails.
 const (
-	// Key is the key that no pod has. As an annotation of the pods Service, it records that the key was added.
+	// Key is the key that no pod has. As an annotation of the pods Service, it records for which moves the key was added.
 	Key = "federator.dev/held"
 	// PodsLabel, on the pods Service, names the Service of which it is a copy. Kubernetes copies it to the slices.
 	PodsLabel = "federator.dev/pods-of"

@@ -68,7 +68,7 @@ func Decide(annotations map[string]string, service, pods *corev1.Service, own []
 	stays := func(s *discoveryv1.EndpointSlice) bool {
 		return len(s.Endpoints) > 0 && !Wrote(s) && (s.Labels[discoveryv1.LabelManagedBy] != sliceController || !SelectsPods(service))
 	}
-	switch {
+	switch harm := whyNeverHeld(service); {
 	case form != catalog.KeptFull:
 		d.Message += "; drills and evacuations do not move its calls"
 	case slices.ContainsFunc(own, stays):
@@ -76,12 +76,16 @@ func Decide(annotations map[string]string, service, pods *corev1.Service, own []
 	case !SelectsPods(service):
 		d.Form, d.Reason = catalog.KeptFull, ReasonFull
 		d.Message = "federator writes all endpoints of the name"
+	case harm != "":
+		d.Message += "; drills, evacuations and policies do not move its calls, because federator would have to change its selector, and " + harm
 	case WasHeld(pods) && !IsHeld(service):
 		d.Form, d.Reason = catalog.KeptYielded, ReasonKeyRemoved
-		d.Message = "calls should leave the own pods, but " + catalog.KeyRemoved + "; to try again, delete the Service " + pods.Name
+		d.Message = "calls should leave the own pods, but " + catalog.KeyRemoved + fluxNote(service) +
+			"; the next drill or evacuation tries again, and so does deleting the Service " + pods.Name
 	default:
 		d.Form, d.Reason = catalog.KeptFull, ReasonFull
 		d.Message += "; while a drill, an evacuation or a policy moves its calls, federator adds the key " + Key + " to its selector"
+		d.Message += fluxNote(service)
 	}
 	d.Message += outsideNote(service)
 	return d
@@ -114,6 +118,8 @@ func outsideNote(service *corev1.Service) string {
 	switch spec := &service.Spec; {
 	case spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal:
 		return "; its outside traffic does not fail over, because its externalTrafficPolicy is Local"
+	case hasPodTargets(service):
+		return "; its outside traffic does not fail over, because " + PodTargets
 	case spec.Type == corev1.ServiceTypeLoadBalancer || spec.Type == corev1.ServiceTypeNodePort || len(spec.ExternalIPs) > 0:
 		return "; its outside traffic goes to other clusters too"
 	}

@@ -19,6 +19,10 @@ func TestDecide(t *testing.T) {
 		held      = "spec: {selector: {app: web, federator.dev/held: 'true'}}"
 		listed    = "endpoints: [{addresses: [10.0.0.1]}]\n"
 	)
+	annotated := func(annotation string) string {
+		return "spec: {selector: {app: web}, type: LoadBalancer}\nmetadata: {annotations: {" + annotation + "}}"
+	}
+	targeted := Decision{catalog.KeptOverflow, ReasonOverflow, "load balancer would lose"}
 	for name, c := range map[string]struct {
 		value, service, slice string
 		wasHeld               bool
@@ -57,6 +61,43 @@ func TestDecide(t *testing.T) {
 		"full, and outside traffic stays on the node": {
 			value: "full", service: "spec: {type: LoadBalancer, externalTrafficPolicy: Local}",
 			want: Decision{"", ReasonUnsupported, "externalTrafficPolicy"},
+		},
+		"an AWS load balancer targets the pods": {
+			value: "full", service: annotated("service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: ip"), want: targeted,
+		},
+		"its older annotation": {value: "full", service: annotated("service.beta.kubernetes.io/aws-load-balancer-type: nlb-ip"), want: targeted},
+		"that of an Ingress":   {value: "full", service: annotated("alb.ingress.kubernetes.io/target-type: ip"), want: targeted},
+		"it targets the nodes": {
+			value: "full", service: annotated("service.beta.kubernetes.io/aws-load-balancer-nlb-target-type: instance"),
+			want: Decision{catalog.KeptFull, ReasonFull, "goes to other clusters too"},
+		},
+		"it targets the pods of a name that overflows": {
+			value: "overflow", service: annotated("alb.ingress.kubernetes.io/target-type: ip"),
+			want: Decision{catalog.KeptOverflow, ReasonOverflow, "outside traffic does not fail over"},
+		},
+		"GKE has made a NEG": {value: "full", service: annotated("cloud.google.com/neg-status: '{}'"), want: targeted},
+		"GKE's default annotation, without a NEG": {
+			value: "full", service: annotated(`cloud.google.com/neg: '{"ingress":true}'`), want: Decision{catalog.KeptFull, ReasonFull, ""},
+		},
+		"Argo Rollouts manages it": {
+			value: "full", service: annotated("argo-rollouts.argoproj.io/managed-by-rollouts: web"),
+			want: Decision{catalog.KeptOverflow, ReasonOverflow, "Argo Rollout"},
+		},
+		"Argo Rollouts has set its selector": {
+			value: "full", service: "spec: {selector: {app: web, rollouts-pod-template-hash: abc}}",
+			want: Decision{catalog.KeptOverflow, ReasonOverflow, "Argo Rollout"},
+		},
+		"Flagger owns it": {
+			value: "full", service: selecting + "\nmetadata: {ownerReferences: [{apiVersion: flagger.app/v1beta1, kind: Canary}]}",
+			want: Decision{catalog.KeptOverflow, ReasonOverflow, "Flagger"},
+		},
+		"Flux applies it": {
+			value: "full", service: selecting + "\nmetadata: {labels: {kustomize.toolkit.fluxcd.io/name: shop}}",
+			want: Decision{catalog.KeptFull, ReasonFull, "spec.ignore of Kustomization shop"},
+		},
+		"Flux releases it": {
+			value: "full", service: selecting + "\nmetadata: {labels: {helm.toolkit.fluxcd.io/name: shop}}",
+			want: Decision{catalog.KeptFull, ReasonFull, "spec.driftDetection.ignore of HelmRelease shop"},
 		},
 		"a node port": {
 			value: "overflow", service: "spec: {type: NodePort}", want: Decision{catalog.KeptOverflow, ReasonOverflow, "goes to other clusters too"},

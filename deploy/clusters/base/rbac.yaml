@@ -44,6 +44,10 @@ rules:
   - apiGroups: [multicluster.x-k8s.io]
     resources: [serviceimports/status]
     verbs: [update]
+  # The selector of a Service whose pods an AWS load balancer targets must not be changed.
+  - apiGroups: [elbv2.k8s.aws, eks.amazonaws.com]
+    resources: [targetgroupbindings]
+    verbs: [list, watch]
   # ResolutionPolicies and Drills, and their status.
   - apiGroups: [federator.dev]
     resources: [resolutionpolicies, drills]

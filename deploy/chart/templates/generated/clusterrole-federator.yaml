@@ -82,6 +82,14 @@ rules:
   verbs:
   - update
 - apiGroups:
+  - elbv2.k8s.aws
+  - eks.amazonaws.com
+  resources:
+  - targetgroupbindings
+  verbs:
+  - list
+  - watch
+- apiGroups:
   - federator.dev
   resources:
   - resolutionpolicies
