@@ -75,6 +75,20 @@ func (s *Source) overlapsOn(name traffic.Name) *overlaps {
 	return a.overlaps
 }
 
+// Overlaps describes the requests that some routes take from protected rules.
+func (s *Source) Overlaps(takers []Key) (all []string) {
+	s.store.lockUpToDate()
+	defer s.store.mu.Unlock()
+	for _, name := range slices.SortedFunc(maps.Keys(s.gateways), traffic.Name.Compare) {
+		for _, o := range s.overlapsOn(name).all {
+			if taker := keyOfOrigin(o.taker.Origin); slices.Contains(takers, taker) {
+				all = append(all, fmt.Sprintf("%s: %s", taker, o))
+			}
+		}
+	}
+	return all
+}
+
 // reportOverlapsWithOthers adds each overlap whose taker has none of some reports to one that has a part in it.
 func (r reporter) reportOverlapsWithOthers(reports []Report) {
 	byKey := map[Key]*Report{}

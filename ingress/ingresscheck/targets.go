@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/federation/feature/apierror"
 	"github.com/federator/federator/federation/objectapi"
 	"github.com/federator/federator/ingress/compile"
 	"github.com/federator/federator/ingress/edgepolicy"
@@ -40,7 +41,35 @@ func (g *Gateways) refuseMissingTargets(outcome objectapi.Outcome) error {
 			return objectapi.ProtectsNothing(c.Label(), why)
 		}
 	}
-	return g.refuseEdgePoliciesWithoutTargets(outcome)
+	if err := g.refuseEdgePoliciesWithoutTargets(outcome); err != nil {
+		return err
+	}
+	return g.refuseNewOverlaps(outcome)
+}
+
+// refuseNewOverlaps refuses a route that would begin to take the requests of a protected rule. A policy is never refused for an overlap,
+// because it only adds protection.
+func (g *Gateways) refuseNewOverlaps(outcome objectapi.Outcome) error {
+	applied, keys := judgedChanges(outcome.Changes)
+	keys = slices.DeleteFunc(keys, func(key compile.Key) bool {
+		c := applied[key]
+		return !key.Kind.Is(traffic.CategoryRoute) || c.Unchanged() || !traffic.ConcernsGateways(string(c.Kind.StoredAs), c.Spec)
+	})
+	if len(keys) == 0 {
+		return nil
+	}
+	preview, err := outcome.Preview()
+	if err != nil {
+		return err
+	}
+	g.Sync()
+	known := g.Store.Operator().Overlaps(keys)
+	for _, overlap := range compiled(preview).Operator().Overlaps(keys) {
+		if !slices.Contains(known, overlap) {
+			return apierror.Unmet("NEEDS_FORCE", "nothing was changed: %s; attach the policy to both rules, exempt this one, or pass --force", overlap)
+		}
+	}
+	return nil
 }
 
 // refuseEdgePoliciesWithoutTargets judges the policies of a request, and those whose target the request replaces by another.

@@ -43,8 +43,10 @@ func TestRenamingProtectedRouteWarns(t *testing.T) {
 	f := newFixture(t).withGateways()
 	policy := edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
 	expectText(t, "the start", f.applyDocuments(cartVersions+publicGateway+routeNamed("api")+policy), "")
-	expectText(t, "a route that comes first", f.applyDocuments(routeNamed("a")),
+	expectText(t, "a route that comes first", f.forceDocuments(routeNamed("a")),
 		"takes the requests of rule 1 of httproute/shop/api, but edgepolicy/shop/login does not protect it")
+	edited := strings.Replace(routeNamed("a"), "name: cart", "name: cart-v2", 1)
+	expectText(t, "an edit that takes no more", f.applyDocuments(edited), "takes the requests")
 	expectText(t, "deleting the old route", f.deleteDocuments(routeNamed("api")), "edgepolicy/shop/login no longer protects")
 	const orphan = "edgepolicy/shop/login: it protects nothing"
 	expectText(t, "applying the new route again", f.applyDocuments(routeNamed("a")), orphan)
@@ -94,7 +96,7 @@ func TestGetAndResolveShowTheFaultsOfEnvoys(t *testing.T) {
 	expectText(t, "resolve", f.explainURL("https://a.example.com").Warnings, "gateway/shop/public: no files")
 }
 
-// The new route "pages" takes requests from a route that an EdgePolicy protects. A dry run must warn exactly as the apply does.
+// The new route "pages" takes requests from a route that an EdgePolicy protects. A forced dry run must warn exactly as the apply does.
 func TestDryRunGivesTheWarningsOfGatewaysAndChangesNothing(t *testing.T) {
 	f := newFixture(t).withGateways()
 	protectedAPI := cartVersions + publicGateway + routeNamed("api") + edgePolicyOfAPI("clientAddresses: {allow: [10.0.0.0/8]}")
@@ -103,12 +105,15 @@ func TestDryRunGivesTheWarningsOfGatewaysAndChangesNothing(t *testing.T) {
 	f.applyDocuments(protectedAPI)
 	public := shopObject("HTTPRoute", "pages", `{parentRefs: [{name: public}],
   rules: [{matches: [{path: {type: RegularExpression, value: "/[a-z]+"}}], backendRefs: [{name: cart}]}]}`)
-	dry := f.dryRunDocuments(public)
+	request := f.changeRequest(public)
+	request.DryRun = true
+	request.Force = true
+	dry := strings.Join(must.Get(f.objectsService().Apply(f.localContext(), request)).GetChanges()[0].GetWarnings(), "\n")
 	expectText(t, "the dry run", dry, "edgepolicy/shop/login does not protect it")
 	if listed := f.listed("HTTPRoute"); strings.Contains(fmt.Sprint(listed), "pages") {
 		t.Errorf("the dry run has left %s", listed)
 	}
-	if written := f.applyDocuments(public); written != dry {
+	if written := f.forceDocuments(public); written != dry {
 		t.Errorf("the dry run warns %q, and the apply %q", dry, written)
 	}
 }

@@ -34,6 +34,10 @@ func TestApplyRefusesAProtectionThatProtectsNothing(t *testing.T) {
 	inNamespace := func(namespace, document string) string {
 		return strings.Replace(document, "namespace: shop", "namespace: "+namespace, 1)
 	}
+	named := func(port string) string {
+		return shopObject("StaticService", "api", "{identities: [shop/api], ports: [{name: "+port+", port: 80}]}") +
+			shopObject("MTLSPolicy", "api", "{}")
+	}
 	const limit = "rateLimits: [{requests: 1, unit: Second}]"
 	const tls = "validation: {hostname: cart.example, wellKnownCACertificates: System}"
 	const strictIn = "---\n{apiVersion: federator.dev/v1alpha1, kind: FederationPolicy, metadata: {name: guard}, " +
@@ -54,6 +58,17 @@ func TestApplyRefusesAProtectionThatProtectsNothing(t *testing.T) {
 		"its servers": {
 			targeting("AccessPolicy", "{kind: Service, name: cart}", "defaultDeny: true"),
 			shopObject("MTLSPolicy", "cart", "{}") + targeting("AccessPolicy", "{kind: Service, name: cart}", "defaultDeny: true"), "10.1.0.1"},
+		"its port, whose name says nothing": {
+			named("tcp") + targeting("AccessPolicy", "{kind: Service, name: api}", "deny: [{paths: [/admin/*]}]"),
+			named("redis") + targeting("AccessPolicy", "{kind: Service, name: api}", "deny: [{paths: [/admin/*]}]"), "appProtocol"},
+		"that port, in a whole namespace": {
+			named("tcp-api") + shopObject("AccessPolicy", "guard", "{deny: [{methods: [DELETE]}]}"),
+			named("tcp-api") + shopObject("AccessPolicy", "guard", "{deny: [{methods: [DELETE], ports: [80]}]}"), "appProtocol"},
+		"the port of its deny rule": {
+			named("http") + targeting("AccessPolicy", "{kind: Service, name: api}", "deny: [{ports: [8080]}]"),
+			named("http") + targeting("AccessPolicy", "{kind: Service, name: api}", "deny: [{ports: [80]}]"), "8080"},
+		"a route that takes the requests of a protected one": {
+			edgePolicyOfAPI(private) + routeNamed("a"), edgePolicyOfAPI(private), "takes the requests"},
 		"its namespace": {
 			inNamespace("shoq", shopObject("AccessPolicy", "guard", "{defaultDeny: true}")),
 			shopObject("AccessPolicy", "guard", "{allow: [{callers: [shop/web]}]}"), "shoq"},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -29,7 +30,7 @@ func (o Objects) applyAccessPolicies(ctx context.Context, s *objectapi.Store, ch
 		namespace, name, _ := strings.Cut(c.Name, "/")
 		policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: namespace, Name: name}, c.Spec)
 		services := sidecar.GovernableServices(o.Directory(), exported, namespace)
-		if found := newlyBrokenPort(cond, policy, services); found != "" && !r.GetForce() {
+		if found := newlyMisapplied(cond, policy, services); found != "" && !r.GetForce() {
 			return apierror.Unmet("NEEDS_FORCE", "%s, or pass --force", found)
 		}
 		status := cond.AccessStatus(policy, services, s.TrustDomain)
@@ -67,31 +68,57 @@ func isStored(s *objectapi.Store, c *objectapi.Change) bool {
 	return stored != nil && !stored.Deleted && bytes.Equal(stored.Spec, c.Spec)
 }
 
-// newlyBrokenPort describes a port of unknown protocol that a deny rule would turn into an HTTP port,
-// unless the policy's previous version already did. It returns "" if there is none.
-func newlyBrokenPort(cond *catalog.Conditions, policy *access.Object, services []*catalog.Service) string {
-	undeclared := func(o *access.Object) (messages []string) {
-		denying := *o
-		denying.Policy.Allow = nil
-		for _, w := range cond.AccessStatus(&denying, services, "").Warnings {
-			if w.Reason == access.UndeclaredProtocol && !o.Policy.DryRun {
-				messages = append(messages, w.Message)
-			}
-		}
-		return messages
-	}
+// newlyMisapplied describes a port on which a deny rule would not do what it says, unless that was already so for the policy's previous
+// version. It returns "" if there is none.
+func newlyMisapplied(cond *catalog.Conditions, policy *access.Object, services []*catalog.Service) string {
 	var known []string
 	for _, o := range slices.Concat(cond.Access.All(), cond.Defaults.Access()) {
 		if o.Origin == policy.Origin {
-			known = undeclared(o)
+			known = misappliedDenials(o, services)
 		}
 	}
-	for _, message := range undeclared(policy) {
+	for _, message := range misappliedDenials(policy, services) {
 		if !slices.Contains(known, message) {
 			return message
 		}
 	}
 	return ""
+}
+
+// misappliedDenials describes the ports that a deny rule would turn into HTTP ports, those that it would skip only because they are named
+// tcp, as many HTTP ports are, and those that it lists in vain.
+func misappliedDenials(o *access.Object, services []*catalog.Service) (messages []string) {
+	if o.Policy.DryRun {
+		return nil
+	}
+	denying := *o
+	denying.Policy.Allow = nil
+	var numbers []uint32
+	for _, s := range services {
+		name := traffic.Name(s.Name)
+		for _, p := range s.Ports {
+			if p.Protocol != catalog.TCP || !o.Targets(name) {
+				continue
+			}
+			numbers = append(numbers, uint32(p.Number))
+			for _, w := range denying.Warnings(name, []access.ServicePort{{Port: s.AccessPort(p), MTLS: true}}) {
+				if w.Reason == access.UndeclaredProtocol {
+					messages = append(messages, w.Message)
+				} else if p.AppProtocol == "" && strings.HasPrefix(p.Name, "tcp") {
+					messages = append(messages, fmt.Sprintf("port %d of %s is named %s, so rules with methods or paths would deny nothing there; "+
+						"set its appProtocol to http, grpc or tcp, or list ports in the rules", p.Number, name, p.Name))
+				}
+			}
+		}
+	}
+	for _, rule := range o.Policy.Deny {
+		isListed := func(n uint32) bool { return slices.Contains(rule.Ports, n) }
+		if len(o.Policy.TargetRefs) > 0 && len(numbers) > 0 && rule.Ports != nil && !slices.ContainsFunc(numbers, isListed) {
+			messages = append(messages, fmt.Sprintf("a deny rule lists only the ports %v, which no service of the policy has; "+
+				"name the port of the service, not that of its endpoints", rule.Ports))
+		}
+	}
+	return messages
 }
 
 func accessWarnings(s *objectapi.Store, status access.Status, xdsServers serverport.Running) (warnings []string) {

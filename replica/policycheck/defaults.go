@@ -153,7 +153,7 @@ func (o Objects) applyDefault(ctx context.Context, s *objectapi.Store, c *object
 	cond := s.Catalog.Conditions()
 	policy := defaults.Decode(string(c.Kind.StoredAs), c.Name, c.Spec)
 	if policy.Access != nil && !r.GetForce() {
-		if found := newlyBrokenPort(cond, policy.Access, s.Catalog.Services()); found != "" {
+		if found := newlyMisapplied(cond, policy.Access, s.Catalog.Services()); found != "" {
 			return apierror.Unmet("NEEDS_FORCE", "%s, or pass --force", found)
 		}
 	}

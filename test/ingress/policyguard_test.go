@@ -61,9 +61,10 @@ func (e *exposed) listeners() string {
 		fmt.Sprintf("name: tcp, port: %d, protocol: TCP", e.port+2))
 }
 
+// apply passes --force, because many of the routes overlap on purpose.
 func (e *exposed) apply(t *testing.T, objects string) (output string) {
 	t.Helper()
-	result := e.agent.CLI("apply", "-f", e.Write("objects.yaml", objects)).OK(t)
+	result := e.agent.CLI("apply", "--force", "-f", e.Write("objects.yaml", objects)).OK(t)
 	return result.Out + result.Err
 }
 
