@@ -43,6 +43,8 @@ type input struct {
 	// current is true for the kinds whose items are complete and current. Others are left alone.
 	current map[*kind]bool
 	stored  map[catalog.ObjectKey]*stored
+	// objects are those of the whole federation.
+	objects []*catalog.Object
 	// verdicts and accessVerdicts are the catalog's, on the stored objects. They are nil on a
 	// replica that writes no statuses.
 	verdicts       map[traffic.Origin][]traffic.Status
@@ -115,11 +117,11 @@ func makePlan(in *input) plan {
 			continue
 		}
 		old := in.stored[d.key]
-		pending := d.want != nil && !(old.exists() && old.Version.Region == in.region && bytes.Equal(old.Spec, d.want))
-		if pending && d.kind.name == v1alpha1.KindResolutionPolicy && keepsNotInheriting(old, d.want, d.object) {
+		if d.want != nil && d.kind.name == v1alpha1.KindResolutionPolicy && keepsNotInheriting(old, d.want, d.object) {
 			d.want = old.Spec
-			pending = old.Version.Region != in.region
 		}
+		d.want = in.withPrecedence(d, old)
+		pending := d.want != nil && !(old.exists() && old.Version.Region == in.region && bytes.Equal(old.Spec, d.want))
 		if pending {
 			w := write{kind: d.kind, key: d.key, namespace: d.object.GetNamespace(), old: old, spec: d.want}
 			w.blocked, w.withdraws = in.blocker(d, refs), d.withdraws(old)

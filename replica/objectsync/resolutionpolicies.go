@@ -1,6 +1,7 @@
 package objectsync
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -43,7 +44,7 @@ func (c *converter) resolutionPolicy(it *item) {
 func keepsNotInheriting(old *stored, want []byte, object *unstructured.Unstructured) bool {
 	var was catalog.ClusterPolicy
 	_, saysInherit, _ := unstructured.NestedBool(object.Object, "spec", "inherit")
-	if !old.exists() || saysInherit || json.Unmarshal(old.Spec, &was) != nil || was.Policy.Inherit != nil {
+	if !old.exists() || saysInherit || bytes.Equal(old.Spec, want) || json.Unmarshal(old.Spec, &was) != nil || was.Policy.Inherit != nil {
 		return false
 	}
 	var next catalog.ClusterPolicy
@@ -105,7 +106,8 @@ func (in *input) standingConditions(s catalog.PolicyStanding) []metav1.Condition
 			allowed,
 		}
 	case catalog.StandsBehindOlder:
-		return overridden(v1alpha1.ReasonOlderPolicy, fmt.Sprintf("ResolutionPolicy %s/%s of cluster %s is older and takes precedence for %s",
+		return overridden(v1alpha1.ReasonOlderPolicy, fmt.Sprintf(
+			"ResolutionPolicy %s/%s of cluster %s is older or was edited later, and takes precedence for %s",
 			s.Winner.Namespace, s.Winner.Name, s.Winner.Cluster, service))
 	case catalog.StandsBehindOperator:
 		return overridden(v1alpha1.ReasonOperatorPolicy, fmt.Sprintf(

@@ -163,6 +163,7 @@ func (s *Syncer) collect() *input {
 	s.readStored() // before the verdicts, so that those are not about an earlier version
 	in := &input{
 		region: s.Region, cluster: s.Cluster, kinds: s.kinds, stored: s.stored, delayed: s.state.delayed, now: s.Catalog.Now(),
+		objects: s.Catalog.Objects(),
 		unpublished: func(name catalog.ServiceName) bool {
 			return s.Catalog.Set(s.Region, catalog.SetKey{Cluster: s.Cluster, Service: name}) == nil && s.Services.Publishable(name)
 		},

@@ -81,7 +81,7 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 		case p.Standing == catalog.StandsBehindOlder && !p.Policy.MeansTheSame(*written[p.Winner]): // equal copies are usual
 			out = append(out, feature.Problem{Code: codePolicyOverridden, Subject: subject,
 				Expected: "the same policy for " + p.About().String() + " in every cluster that has one",
-				Found: fmt.Sprintf("it has no effect, because ResolutionPolicy %s/%s of cluster %s is older, and has other settings",
+				Found: fmt.Sprintf("it has no effect, because ResolutionPolicy %s/%s of cluster %s takes precedence, and has other settings",
 					p.Winner.Namespace, p.Winner.Name, p.Winner.Cluster),
 				Action:  "delete one of the two with kubectl, or make them equal; a cluster keeps its policies when federator is uninstalled",
 				Affects: feature.OfService(p.About())})
