@@ -23,7 +23,7 @@ var (
 	codeDNSZone = problem.ClusterDNS.Declare("dns-zone", problem.Error|problem.Warning|problem.Info,
 		"Cluster DNS does not forward the zone", problem.See("../clients/cluster-dns.md"))
 	codeDNSCorefile  = problem.ClusterDNS.Declare("dns-corefile", problem.Error, "Corefile is invalid")
-	codeDNSNodeLocal = problem.ClusterDNS.Declare("dns-node-local", problem.Info, "NodeLocal DNSCache needs a rule",
+	codeDNSNodeLocal = problem.ClusterDNS.Declare("dns-node-local", problem.Warning|problem.Info, "NodeLocal DNSCache needs a rule",
 		problem.See("../clients/cluster-dns.md#nodelocal-dnscache"))
 	codeDNSUnknown = problem.ClusterDNS.Declare("dns-unknown", problem.Warning, "Cluster DNS was not checked")
 )
@@ -115,6 +115,9 @@ func (f *DNSFacts) examine(l *problemList, at installed.Target, servedZone strin
 		note(severe, "there is a forwarding rule, but "+f.lookup.failure, strings.Join(steps, "\n"))
 	case outdated && hasAnyRule:
 		note(warning, "a forwarding rule that differs from the one that federator writes", install+" again")
+	case f.Other == "" && clusterdns.SharesBlock(f.nodeLocalCorefile, zone): // the cache of cluster.local has CoreDNS's default minimum
+		l.note(warning, codeDNSNodeLocal, "NodeLocal DNSCache to keep the replicas' TTL",
+			"it keeps every answer for at least 5 s, which delays failover", nodeLocalAdvice(zone))
 	case f.needsNodeLocalRule() && !f.lookup.resolved:
 		l.note(info, codeDNSNodeLocal, "pods that send their DNS queries to CoreDNS",
 			"pods send their queries to NodeLocal DNSCache", f.warnings(zone)[0])

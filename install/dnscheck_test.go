@@ -59,6 +59,17 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 			wantMessage: "NodeLocal DNSCache",
 		},
 		"NodeLocal DNSCache has the zone": {facts: DNSFacts{Corefile: withRule, NodeLocal: true, lookup: works}},
+		"NodeLocal DNSCache stretches the TTL": {
+			facts: DNSFacts{
+				Corefile: withRule, NodeLocal: true, lookup: works,
+				nodeLocalCorefile: "cluster.local:53 clusterset.local:53 {\n cache {\n success 9984 30\n }\n forward . __PILLAR__CLUSTER__DNS__\n}\n",
+			},
+			code:        "warning dns-node-local",
+			wantMessage: "a server block of its own",
+		},
+		"NodeLocal DNSCache has a block for the zone": {
+			facts: DNSFacts{Corefile: withRule, NodeLocal: true, lookup: works, nodeLocalCorefile: "clusterset.local:53 {\n cache 1\n}\n"},
+		},
 		"a rule that is too new for CoreDNS": {
 			facts:       DNSFacts{Corefile: withRule, oldCoreDNS: "1.9.3", lookup: works},
 			code:        "error dns-corefile",

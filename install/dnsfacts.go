@@ -52,6 +52,8 @@ type DNSFacts struct {
 	Includes string
 	// NodeLocal is true if the cluster runs NodeLocal DNSCache.
 	NodeLocal bool
+	// nodeLocalCorefile is its configuration, or "" if that cannot be read.
+	nodeLocalCorefile string
 	// Service holds the addresses of the Service federator-dns. It is empty if the Service does
 	// not exist, or cannot be read for the reason in Unseen.
 	Service []netip.Addr
@@ -97,6 +99,9 @@ func LookDNS(ctx context.Context, c *laptop.Cluster) DNSFacts {
 	}
 	if _, err := c.Core.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "node-local-dns", metav1.GetOptions{}); err == nil {
 		f.NodeLocal = true
+		if config, err := system.Get(ctx, "node-local-dns", metav1.GetOptions{}); err == nil {
+			f.nodeLocalCorefile = config.Data[dnsKey]
+		}
 	}
 	s, err := c.Core.CoreV1().Services(c.Namespace).Get(ctx, "federator-dns", metav1.GetOptions{})
 	switch {
@@ -319,8 +324,7 @@ func (f *DNSFacts) checkZoneUnused(zone string) error {
 func (f *DNSFacts) warnings(zone string) []string {
 	var out []string
 	if f.needsNodeLocalRule() {
-		out = append(out, fmt.Sprintf("this cluster has NodeLocal DNSCache, which forwards only the cluster's own domain to CoreDNS: "+
-			"add %s to that server block, as in \"NodeLocal DNSCache\" in docs/clients/cluster-dns.md", zone))
+		out = append(out, "this cluster has NodeLocal DNSCache, which forwards only the cluster's own domain to CoreDNS: "+nodeLocalAdvice(zone))
 	}
 	if parsed, err := clusterdns.ParseCorefile(f.Corefile); err == nil && !f.Missing && !parsed.Reloads() {
 		out = append(out, "the Corefile has no reload plugin, so restart CoreDNS to apply the change: "+f.at.Kubectl("-n kube-system rollout restart deployment coredns"))
@@ -333,6 +337,10 @@ func (f *DNSFacts) warnings(zone string) []string {
 		out = append(out, fmt.Sprintf("%s comes from a manifest on the servers or from Rancher, which will revert the rule: add it there too", f.addOn.Kind))
 	}
 	return out
+}
+
+func nodeLocalAdvice(zone string) string {
+	return "give " + zone + ` a server block of its own, as in "NodeLocal DNSCache" in docs/clients/cluster-dns.md`
 }
 
 // needsNodeLocalRule reports whether NodeLocal DNSCache must be configured too. It reads the stub domains of kube-dns itself.

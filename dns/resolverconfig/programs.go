@@ -23,7 +23,9 @@ server:
 	if slices.ContainsFunc(in.Own, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() }) {
 		b.WriteString("    do-not-query-localhost: no\n")
 	}
-	fmt.Fprintf(&b, `    # Use the last answer, but only if no replica answers in time.
+	fmt.Fprintf(&b, `    # A minimum TTL would delay every failover.
+    cache-min-ttl: 0
+    # Use the last answer, but only if no replica answers in time.
     serve-expired: yes
     serve-expired-client-timeout: 400
     serve-expired-reply-ttl: 1
@@ -128,11 +130,8 @@ defaults
     retries 3
     option redispatch 1
 
-frontend %[1]s
+listen %[1]s
     bind :80
-    default_backend %[1]s
-
-backend %[1]s
     balance roundrobin
     server-template %[1]s 200 %[2]s resolvers clusterset resolve-prefer ipv4 init-addr none
 `, in.Service.Name, name)

@@ -3,6 +3,7 @@ package resolverconfig
 import (
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -46,6 +47,20 @@ func TestRenderWritesAddressesAsEachProgramReadsThem(t *testing.T) {
 				t.Errorf("the configuration of %s lacks %q:\n%s", program, part, text)
 			}
 		}
+	}
+}
+
+// HAProxy refuses two proxies of one name since release 3.3. Debian's is older.
+func TestRenderNamesEachProxyOfHAProxyOnce(t *testing.T) {
+	text := must.Get(Render("haproxy", inputOfTheManual()))
+	if found := regexp.MustCompile(`(?m)^(frontend|backend|listen) checkout$`).FindAllString(text, -1); len(found) != 1 {
+		t.Errorf("found %q", found)
+	}
+}
+
+func TestRenderOverridesTheMinimumTTLOfUnbound(t *testing.T) {
+	if text := must.Get(Render("unbound", inputOfTheManual())); !strings.Contains(text, "\n    cache-min-ttl: 0\n") {
+		t.Errorf("got\n%s", text)
 	}
 }
 

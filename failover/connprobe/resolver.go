@@ -51,12 +51,15 @@ func (r Resolver) Try(ctx context.Context) ResolverReport {
 	if report.Forwarding != "" {
 		return report
 	}
-	records, err := r.addressesOf(ctx, "ns.dns."+r.Zone)
-	if err != nil {
-		report.Addresses = err.Error()
-	}
-	for _, record := range records {
-		report.AnsweredTTL = max(report.AnsweredTTL, record.Header().Ttl)
+	for range 2 { // dnsmasq applies its minimum TTL only to the answers from its cache
+		records, err := r.addressesOf(ctx, "ns.dns."+r.Zone)
+		if err != nil {
+			report.Addresses = err.Error()
+			break
+		}
+		for _, record := range records {
+			report.AnsweredTTL = max(report.AnsweredTTL, record.Header().Ttl)
+		}
 	}
 	if err := r.answersUncached(ctx); err != nil {
 		report.Uncached = err.Error()
@@ -98,8 +101,9 @@ func (r ResolverReport) Examine(*feature.Facts) (problems []feature.Problem) {
 		add(codeResolver, feature.Error, "it also resolves names outside the federation", "it refuses them, as a replica does")
 	}
 	if r.AnsweredTTL > r.TTL {
-		add(codeResolver, feature.Warning, fmt.Sprintf("it keeps the replicas' TTL of %d s", r.TTL),
+		p := add(codeResolver, feature.Warning, fmt.Sprintf("it keeps the replicas' TTL of %d s", r.TTL),
 			fmt.Sprintf("it answers with a TTL of %d s, which delays every failover", r.AnsweredTTL))
+		p.Action = "remove its minimum TTL from all of its files: cache-min-ttl in Unbound, or min-cache-ttl in dnsmasq; in CoreDNS, write cache 1"
 	}
 	if r.Uncached != "" {
 		r.blameReplicas(add(codeResolver, feature.Warning, "it answers every query within a second, also while a replica is down", r.Uncached))

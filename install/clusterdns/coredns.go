@@ -26,6 +26,12 @@ func ServersInCorefile(text, zone string) (servers []string, found bool) {
 	return nil, found
 }
 
+// SharesBlock reports whether a Corefile serves a zone in one block with another zone.
+func SharesBlock(text, zone string) bool {
+	file, _ := ParseCorefile(text) // an invalid one has no blocks
+	return slices.ContainsFunc(file.Blocks, func(b Block) bool { return len(b.Keys) > 1 && slices.ContainsFunc(b.Keys, isKeyOf(zone)) })
+}
+
 // imageVersion matches the images of all providers, such as coredns:v1.11.4-eksbuild.2 and coredns:1.9.3@sha256:....
 var imageVersion = regexp.MustCompile(`coredns[^/:@]*:v?(1)\.(\d{1,4})\.(\d{1,4})`)
 
