@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/catalog/kubenames"
 	"github.com/federator/federator/cmd/federator/internal/agent"
 	"github.com/federator/federator/cmd/federator/internal/connect/kubecontext"
 	"github.com/federator/federator/cmd/federator/internal/usage"
@@ -62,7 +63,8 @@ Run the command again to change an installation. Omitted flags keep their instal
 values. Load balancers that are no longer needed are deleted.
 
 A new federation needs a recovery key. The key is created on this machine, in the file
-given by --recovery-key-file. Only its public key is sent to the cluster.`,
+given by --recovery-key-file. Only its public key is sent to the cluster. A key that exists
+already requires --create-before, so that a rebuilt cluster creates no second federation.`,
 		Example: `  federator install --context us-west --trust-domain acme.example --recovery-key-file recovery.key
   federator join --context eu-central --to us-west --install`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -77,6 +79,8 @@ given by --recovery-key-file. Only its public key is sent to the cluster.`,
 		"with --trust-domain: the file of the recovery key; a missing file is created with mode 0600")
 	f.StringVar(&flags.values.RecoveryRecipient, "recovery-recipient", "",
 		"with --trust-domain: the public key of a recovery key that is stored elsewhere")
+	f.StringVar(&flags.values.CreateBefore, "create-before", "",
+		"with a recovery key that exists already: the date, such as tomorrow's, until which the federation may be created")
 	f.BoolVar(&flags.values.ServiceMonitor, "service-monitor", false, "also create a ServiceMonitor for the Prometheus operator")
 	f.BoolVar(&flags.dryRun, "dry-run", false, "run the preflight checks and show the changes, without applying them")
 	f.DurationVar(&flags.within, "within", 10*time.Minute, "time limit for the whole command")
@@ -138,7 +142,6 @@ func (a *app) install(ctx context.Context, flags installFlags, passed func(flag 
 		return err
 	}
 	values.Cluster = cmp.Or(values.Cluster, values.Region)
-	values.CreateBefore = createBefore(values)
 	if err := install.MayInstallNetwork(&facts, values.Network); err != nil {
 		return err
 	}
@@ -150,6 +153,10 @@ func (a *app) install(ctx context.Context, flags installFlags, passed func(flag 
 	if err := install.MayInstall(&facts, values.Region, values.Cluster, values.TrustDomain, values.RecoveryRecipient); err != nil {
 		return err
 	}
+	if err := mayCreate(cluster, &facts, values, time.Now()); err != nil {
+		return err
+	}
+	values.CreateBefore = createBefore(values)
 	// A missing key file is created only after all checks have passed. Until then, the manifests have a placeholder.
 	if flags.keyFile != "" && values.RecoveryRecipient == "" {
 		values.RecoveryRecipient = pendingRecipient
@@ -192,10 +199,24 @@ func (a *app) checkScheduling(ctx context.Context, cluster *laptop.Cluster, fact
 // pendingRecipient is a placeholder for the public key of a recovery key that has not been created yet.
 const pendingRecipient = "to be made"
 
+// mayCreate refuses to create a trust domain with a recovery key that exists already, unless --create-before is still ahead. An empty
+// cluster cannot tell whether it was rebuilt, but the script that rebuilds it has the key of the first installation.
+func mayCreate(cluster *laptop.Cluster, facts *install.Facts, v deploy.Values, now time.Time) error {
+	if v.RecoveryRecipient == "" || facts.Founding != "" {
+		return nil
+	}
+	if expired, err := kubenames.FoundingExpired(map[string]string{kubenames.CreateBeforeKey: v.CreateBefore}, now); !expired {
+		return err
+	}
+	return fmt.Errorf("nothing was changed: the recovery key exists already, so %s may exist too, and %s would create a second federation; "+
+		"if this is the first, pass --create-before %s; to add a rebuilt cluster to the existing one, run %s",
+		v.TrustDomain, cluster.Context, now.UTC().AddDate(0, 0, 2).Format(time.DateOnly), install.Command(cluster, "join", "--to CLUSTER --install"))
+}
+
 // createBefore gives the first pod at least a day to create the trust domain. A later copy of the cluster creates none.
 func createBefore(v deploy.Values) string {
-	if v.TrustDomain == "" {
-		return ""
+	if v.TrustDomain == "" || v.CreateBefore != "" {
+		return v.CreateBefore
 	}
 	return time.Now().UTC().AddDate(0, 0, 2).Format(time.DateOnly)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/deploy"
@@ -89,6 +90,41 @@ func TestPausedInstallationPrintsHowToStartIt(t *testing.T) {
 			if err != nil || !strings.Contains(out.String(), w) || strings.Contains(out.String(), "waiting to join") {
 				t.Errorf("%s: expected %q, found %q, %v", output, w, out.String(), err)
 			}
+		}
+	}
+}
+
+func TestJoinInheritsTheReplicas(t *testing.T) {
+	for name, c := range map[string]struct {
+		member, want int
+		passed       bool
+	}{
+		"without the flag": {member: 5, want: 5},
+		"with it":          {member: 5, want: 3, passed: true},
+		"a paused member":  {member: 0, want: 3},
+	} {
+		v := withDefaultsOfMember(deploy.Values{Replicas: 3}, &install.Facts{Replicas: c.member}, func(string) bool { return c.passed })
+		if v.Replicas != c.want {
+			t.Errorf("%s: got %d replicas, want %d", name, v.Replicas, c.want)
+		}
+	}
+}
+
+func TestInstallCreatesNoSecondFederation(t *testing.T) {
+	now := time.Date(2030, 1, 31, 12, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		recipient, createBefore, founding string
+		refused                           bool
+	}{
+		"the command creates the key":       {},
+		"it is repeated in that cluster":    {recipient: "age1", founding: "acme.example"},
+		"it is repeated in an empty one":    {recipient: "age1", refused: true},
+		"the key was made beforehand":       {recipient: "age1", createBefore: "2030-02-01"},
+		"that command is repeated too late": {recipient: "age1", createBefore: "2030-01-31", refused: true},
+	} {
+		v := deploy.Values{TrustDomain: "acme.example", RecoveryRecipient: c.recipient, CreateBefore: c.createBefore}
+		if err := mayCreate(&laptop.Cluster{Context: "west"}, &install.Facts{Founding: c.founding}, v, now); (err != nil) != c.refused {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

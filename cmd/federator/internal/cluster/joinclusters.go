@@ -63,6 +63,7 @@ func (j *joinFlags) flags(f *pflag.FlagSet) []string {
 		"image":         "as in --to",
 		"expose":        "as in --to, or shared-loadbalancer with --network",
 		"gateway-image": "as in --to",
+		"replicas":      "as in --to",
 		"sidecars":      "as in --to",
 		"node-daemon":   "as in --to",
 		"openshift":     "true on OpenShift",
@@ -186,10 +187,11 @@ func (j *joinFlags) prepareInstall(ctx context.Context, cmd *cobra.Command, task
 	return err
 }
 
-// withDefaultsOfMember fills in omitted flags with the images, exposure, network and node daemon of member, the cluster of --to.
+// withDefaultsOfMember fills in omitted flags with the images, replicas, exposure, network and node daemon of member, the cluster of --to.
 func withDefaultsOfMember(v deploy.Values, member *install.Facts, passed func(flag string) bool) deploy.Values {
 	setIf(!passed("image") && member.Image != "", &v.Image, member.Image)
 	setIf(!passed("node-daemon"), &v.NodeDaemon, member.NodeDaemon)
+	setIf(!passed("replicas") && member.Replicas > 0, &v.Replicas, member.Replicas)
 	if !passed("expose") && v.Network != "" {
 		v.Expose = "shared-loadbalancer"
 	} else if !passed("expose") {
