@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"encoding/json"
+	"net/http"
 	"net/netip"
 	"time"
 
@@ -22,8 +23,9 @@ import (
 // maxIngressConnections limits the connections of clients to one Envoy.
 const maxIngressConnections = 50_000
 
-// Ingress returns the bootstrap of an Envoy of a Gateway. adminSocket is the path of a Unix socket.
-func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
+// Ingress returns the bootstrap of an Envoy of a Gateway. adminSocket is the path of a Unix socket. If there are networks
+// in metricsFrom, only their clients get the metrics, which name the backends.
+func (b *Config) Ingress(node ingress.Node, adminSocket string, metricsFrom ...netip.Prefix) Document {
 	replicas := b.replicasCluster(node.Secrets)
 	// The cluster also carries a call for each request with a regional rate limit.
 	replicas.CircuitBreakers = translate.NoBreakers()
@@ -51,7 +53,7 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string) Document {
 		},
 		"static_resources": Document{
 			"clusters":  []json.RawMessage{translate.EnvoyJSON(replicas), translate.EnvoyJSON(adminCluster(adminSocket))},
-			"listeners": []json.RawMessage{translate.EnvoyJSON(ingressStatusListener(node))},
+			"listeners": []json.RawMessage{translate.EnvoyJSON(ingressStatusListener(node, metricsFrom))},
 		},
 		"cluster_manager": Document{
 			"load_stats_config":                Document{"api_type": "GRPC", "grpc_services": toReplicas},
@@ -111,10 +113,24 @@ func replicaCheck() *corev3.HealthCheck {
 }
 
 // ingressStatusListener answers 503 for readiness until a replica has sent [ir.ReadyCluster].
-func ingressStatusListener(node ingress.Node) *listenerv3.Listener {
+func ingressStatusListener(node ingress.Node, metricsFrom []netip.Prefix) *listenerv3.Listener {
 	routes := statusRoutes(ingress.ReadyPath, ir.ReadyCluster)
 	routes.ValidateClusters = wrapperspb.Bool(false)
-	l := envoy.SocketListener(statusName, netip.AddrPortFrom(node.Address, node.StatusPort), statusChain(routes))
+	chains := statusChain(routes)
+	if len(metricsFrom) > 0 {
+		match := &listenerv3.FilterChainMatch{}
+		for _, p := range metricsFrom {
+			network := &corev3.CidrRange{AddressPrefix: p.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(p.Bits()))}
+			match.SourcePrefixRanges = append(match.SourcePrefixRanges, network)
+		}
+		chains[0].Name = "metrics"
+		chains[0].FilterChainMatch = match
+		routes = translate.ForAnyHost(statusName, forwardGet(ingress.ReadyPath, ir.ReadyCluster),
+			envoy.DirectResponse(translate.AnyPath(), http.StatusForbidden, "this address may only GET "+ingress.ReadyPath))
+		routes.ValidateClusters = wrapperspb.Bool(false)
+		chains = append(chains, statusChain(routes)...)
+	}
+	l := envoy.SocketListener(statusName, netip.AddrPortFrom(node.Address, node.StatusPort), chains)
 	l.IgnoreGlobalConnLimit = true
 	l.BypassOverloadManager = true
 	return l

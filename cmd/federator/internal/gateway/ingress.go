@@ -23,6 +23,7 @@ import (
 	"github.com/federator/federator/ingress/ingressxds"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/files"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/xds/translate/envoy"
 )
@@ -42,7 +43,7 @@ func (a *app) ingressCmd() *cobra.Command {
 type ingressFlags struct {
 	address, advertise, zone                 string
 	svid, secrets, certificates, systemRoots string
-	listen                                   []string
+	listen, metricsFrom                      []string
 	statusPort                               uint16
 	cpu                                      acceptqueue.CPU
 }
@@ -70,12 +71,14 @@ For the gateways between networks, see "federator gateway bootstrap".`,
 	f.StringSliceVar(&flags.listen, "listen", nil, "the IP address of the listeners, or one of each family, such as 0.0.0.0,:: (default: --ip)")
 	f.StringVar(&flags.advertise, "advertise", "", "IP or IPV4,IPV6 for public DNS (default: the Gateway's addresses, or --ip)")
 	f.Uint16Var(&flags.statusPort, "status-port", ingress.StatusPort, "the port on --ip for readiness and metrics")
+	f.StringSliceVar(&flags.metricsFrom, "metrics-from", privateNetworks(), "the `networks` that may read the metrics, besides the replicas")
 	f.StringVar(&flags.zone, "zone", "", "the zone of this machine, if its address is in no client network")
 	f.StringVar(&flags.certificates, "certificates", defaultCertificates, "the directory with NAMESPACE/NAME/tls.crt, tls.key and ca.crt")
 	f.StringVar(&flags.systemRoots, "system-roots", "", "the file with the operating system's CA certificates (default: that of this machine)")
 	f.StringVar(&flags.svid, "svid", envoy.DefaultSVID, "the directory of the gateway's own certificate")
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files and its admin socket (default: that of the certificate)")
 	f.Var(&flags.cpu, "cpu", acceptqueue.FlagUsage)
+	usage.DescribeDefaults(f, map[string]string{"metrics-from": "all private addresses"})
 	usage.Required(cmd, "ip")
 	return cmd
 }
@@ -124,6 +127,28 @@ func (flags *ingressFlags) node(gateway string) (node ingress.Node, err error) {
 	return node, nil
 }
 
+func privateNetworks() []string {
+	return []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "127.0.0.0/8", "fc00::/7", "::1/128"}
+}
+
+// metricsReaders returns the networks of --metrics-from, the machine itself, and the replicas, which read when certificates expire.
+func (flags *ingressFlags) metricsReaders(own netip.Addr, replicas []string) ([]netip.Prefix, error) {
+	all := []netip.Prefix{netip.PrefixFrom(own, own.BitLen())}
+	for _, text := range flags.metricsFrom {
+		network, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil, usage.Errorf("--metrics-from %q: expected a network, for example 192.0.2.0/24", text)
+		}
+		all = lists.AppendNew(all, network.Masked())
+	}
+	for _, text := range replicas {
+		if at, err := netip.ParseAddrPort(text); err == nil {
+			all = lists.AppendNew(all, netip.PrefixFrom(at.Addr(), at.Addr().BitLen()))
+		}
+	}
+	return all, nil
+}
+
 func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags *ingressFlags) error {
 	namespace, name, _ := strings.Cut(fullName, "/")
 	account := ingress.Account(name)
@@ -141,12 +166,16 @@ func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags 
 	if err := a.findIngressReplicas(ctx, fullName, config); err != nil {
 		return err
 	}
+	readers, err := flags.metricsReaders(node.Address, config.Addresses())
+	if err != nil {
+		return err
+	}
 	if err := a.prepareDirs(config, node.Secrets, identity.WorkloadID(config.TrustDomain, namespace, account)); err != nil {
 		return err
 	}
 	a.Progress("Save the bootstrap as envoy.yaml, and start Envoy 1.40 or later with:\n  envoy -c envoy.yaml " +
 		strings.Join(envoyprocess.IngressFlags(), " "))
-	a.Progress(fmt.Sprintf("It is ready when http://%s%s answers 200. Do not open that port to the internet.",
+	a.Progress(fmt.Sprintf("It is ready when http://%s%s answers 200.",
 		netip.AddrPortFrom(node.Address, node.StatusPort), ingress.ReadyPath))
 	for _, warning := range unservedAddresses(&node) {
 		a.Progress(warning)
@@ -154,7 +183,7 @@ func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags 
 	if node.Secrets != config.SVID && strings.HasPrefix(node.Secrets, "/run/") {
 		a.Progress("warning: a reboot empties " + node.Secrets + ", and Envoy then does not start; leave out --sds-dir, or choose another one")
 	}
-	return a.printEnvoyConfig(config.Ingress(node, filepath.Join(node.Secrets, adminSocketName)))
+	return a.printEnvoyConfig(config.Ingress(node, filepath.Join(node.Secrets, adminSocketName), readers...))
 }
 
 // findIngressReplicas adds the region and its xDS servers to b, and warns if they do not know the Gateway.

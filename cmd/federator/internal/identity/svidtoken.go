@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
+	"github.com/federator/federator/internal/api/pages"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/peering/machinetoken"
 )
@@ -36,14 +38,20 @@ func (a *app) svidTokenCmd() *cobra.Command {
 
 func (a *app) svidTokenDeleteCmd() *cobra.Command {
 	const short = "Revoke a token, or one machine of a group, so that it can no longer register or renew certificates"
+	var yes, force bool
 	cmd := a.Ask("delete ID[/KEY]", short, cobra.ExactArgs(1),
 		func(ctx context.Context, agent pb.OperatorClient, args []string) (proto.Message, output.Show, error) {
 			target := strings.TrimPrefix(args[0], "machine/") // "federator endpoints" prints the ID with this prefix
+			id, key, isMachine := strings.Cut(target, "/")
+			if isMachine && !force {
+				if err := requireRegistered(ctx, agent, id, key); err != nil {
+					return nil, nil, err
+				}
+			}
 			r, err := agent.RevokeMachineToken(ctx, &pb.RevokeTokenRequest{Id: target})
-			if id, key, isMachine := strings.Cut(target, "/"); isMachine {
+			if isMachine {
 				return r, output.Line("the key %s is revoked; its machine's current certificate stays valid until it expires. "+
-					"The other machines of token %s keep working, but new machines need a new token.\n"+
-					"Replicas keep no list of a group's machines, so a mistyped key is accepted too; compare it with the machine's", key, id), err
+					"The other machines of token %s keep working, but new machines need a new token.", key, id), err
 			}
 			return r, output.Line("token %s is revoked; its machine's current certificate stays valid until it expires", target), err
 		})
@@ -52,12 +60,39 @@ func (a *app) svidTokenDeleteCmd() *cobra.Command {
 With ID/KEY, revoke only one machine of a group. "federator endpoints" shows that text as the
 origin of the machine's endpoints. New machines can then no longer redeem the token, because
 the revoked machine knows it too.`
-	var yes bool
+	cmd.Flags().BoolVar(&force, "force", false, "revoke a key that no endpoint has; a mistyped one then revokes nothing")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.PreRunE = func(_ *cobra.Command, args []string) error {
 		return a.Confirm(yes, "Permanently revoke "+args[0]+"? Its endpoints are withdrawn until their machines get a new token.")
 	}
 	return cmd
+}
+
+// requireRegistered refuses a key that no endpoint has. Replicas keep no list of a group's machines, so they would accept a mistyped one.
+func requireRegistered(ctx context.Context, agent pb.OperatorClient, token, key string) error {
+	short := len(machinetoken.ShortKey([32]byte{}))
+	if len(key) < short {
+		return nil // the agent explains the form of a key
+	}
+	origin := "machine/" + token + "/" + strings.ToLower(key[:short])
+	found := false
+	search := func(page *pb.EndpointsResponse, _ bool) error {
+		found = found || slices.ContainsFunc(page.GetEndpoints(), func(e *pb.EndpointInfo) bool { return e.GetOrigin() == origin })
+		return nil
+	}
+	err := pages.Each(ctx, &pb.ServicesRequest{Page: &pb.Page{}}, agent.Services, func(page *pb.ServicesResponse, _ bool) (err error) {
+		for _, s := range page.GetServices() {
+			if !found && err == nil {
+				err = pages.Each(ctx, &pb.EndpointsRequest{Service: s.GetName(), Page: &pb.Page{}}, agent.Endpoints, search)
+			}
+		}
+		return err
+	})
+	if err != nil || found {
+		return err
+	}
+	return fmt.Errorf("nothing was revoked, because no endpoint has the origin %s; if that machine is stopped or only calls others, "+
+		`compare the key with "a machine got its certificate" in the replicas' logs, and pass --force`, origin)
 }
 
 func (a *app) svidTokenCreateCmd() *cobra.Command {
