@@ -62,7 +62,8 @@ func TestCheckReportsTheDNSOfEveryCluster(t *testing.T) {
 		"NodeLocal DNSCache stretches the TTL": {
 			facts: DNSFacts{
 				Corefile: withRule, NodeLocal: true, lookup: works,
-				nodeLocalCorefile: "cluster.local:53 clusterset.local:53 {\n cache {\n success 9984 30\n }\n forward . __PILLAR__CLUSTER__DNS__\n}\n",
+				nodeLocalCorefile: "cluster.local:53 clusterset.local:53 {\n cache {\n success 9984 30\n }\n" +
+					" forward . __PILLAR__CLUSTER__DNS__\n}\n",
 			},
 			code:        "warning dns-node-local",
 			wantMessage: "a server block of its own",

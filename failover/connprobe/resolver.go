@@ -103,7 +103,8 @@ func (r ResolverReport) Examine(*feature.Facts) (problems []feature.Problem) {
 	if r.AnsweredTTL > r.TTL {
 		p := add(codeResolver, feature.Warning, fmt.Sprintf("it keeps the replicas' TTL of %d s", r.TTL),
 			fmt.Sprintf("it answers with a TTL of %d s, which delays every failover", r.AnsweredTTL))
-		p.Action = "remove its minimum TTL from all of its files: cache-min-ttl in Unbound, or min-cache-ttl in dnsmasq; in CoreDNS, write cache 1"
+		p.Action = "remove its minimum TTL from all of its files: cache-min-ttl in Unbound, or min-cache-ttl in dnsmasq; " +
+			"in CoreDNS, write cache 1"
 	}
 	if r.Uncached != "" {
 		r.blameReplicas(add(codeResolver, feature.Warning, "it answers every query within a second, also while a replica is down", r.Uncached))

@@ -66,7 +66,8 @@ func (g *Gateways) refuseNewOverlaps(outcome objectapi.Outcome) error {
 	known := g.Store.Operator().Overlaps(keys)
 	for _, overlap := range compiled(preview).Operator().Overlaps(keys) {
 		if !slices.Contains(known, overlap) {
-			return apierror.Unmet("NEEDS_FORCE", "nothing was changed: %s; attach the policy to both rules, exempt this one, or pass --force", overlap)
+			return apierror.Unmet("NEEDS_FORCE",
+				"nothing was changed: %s; attach the policy to both rules, exempt this one, or pass --force", overlap)
 		}
 	}
 	return nil

@@ -68,7 +68,8 @@ func Decide(annotations map[string]string, service, pods *corev1.Service, own []
 	stays := func(s *discoveryv1.EndpointSlice) bool {
 		return len(s.Endpoints) > 0 && !Wrote(s) && (s.Labels[discoveryv1.LabelManagedBy] != sliceController || !SelectsPods(service))
 	}
-	switch harm := whyNeverHeld(service); {
+	harm := whyNeverHeld(service)
+	switch {
 	case form != catalog.KeptFull:
 		d.Message += "; drills and evacuations do not move its calls"
 	case slices.ContainsFunc(own, stays):

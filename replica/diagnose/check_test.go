@@ -784,7 +784,7 @@ func writeCases() []problemCase {
 			v.policies().Policies = []catalog.PolicyStanding{older, differing, equal}
 		},
 		want:     []finding{{Severity: "warning", Code: "policy-overridden", Subject: "ResolutionPolicy shop/nearest of cluster west-1"}},
-		wantText: "ResolutionPolicy shop/nearest of cluster east-1 is older",
+		wantText: "ResolutionPolicy shop/nearest of cluster east-1 takes precedence",
 	}, {
 		name: "an operator's policy overrides that of a cluster",
 		setup: func(v *View) {

@@ -24,7 +24,8 @@ func (it *item) competes() bool {
 	if it.decoded != nil && it.decoded.Route != nil {
 		return slices.ContainsFunc(it.decoded.Route.Parents, func(p traffic.Parent) bool { return p.Import })
 	}
-	return slices.Contains([]traffic.Kind{v1alpha1.KindResolutionPolicy, traffic.TrafficPolicy, traffic.TelemetryPolicy, gateway.Kind}, it.kind.name)
+	shared := []traffic.Kind{v1alpha1.KindResolutionPolicy, traffic.TrafficPolicy, traffic.TelemetryPolicy, gateway.Kind}
+	return slices.Contains(shared, it.kind.name)
 }
 
 // withPrecedence returns d.want with the age under which it is stored. old is its previous version or tombstone, or nil.
@@ -40,11 +41,13 @@ func (in *input) withPrecedence(d decision, old *stored) []byte {
 	if _, content := splitAge(d.want); !bytes.Equal(content, oldContent) {
 		for _, o := range in.objects {
 			cluster, path, _ := strings.Cut(o.Name, "/")
-			if o.Kind != d.key.Kind || o.Deleted || cluster == in.cluster || !strings.HasPrefix(path, d.origin.Namespace+"/") && d.kind.Namespaced {
+			inNamespace := !d.kind.Namespaced || strings.HasPrefix(path, d.origin.Namespace+"/")
+			if o.Kind != d.key.Kind || o.Deleted || cluster == in.cluster || !inNamespace {
 				continue
 			}
 			otherAge, other := splitAge(o.Spec)
-			if isCopy := path == d.origin.Path() || bytes.Equal(other, oldContent); isCopy && !otherAge.After(age) {
+			isCopy := path == d.origin.Path() || bytes.Equal(other, oldContent)
+			if isCopy && !otherAge.After(age) {
 				age = otherAge.Add(-time.Nanosecond)
 			}
 		}

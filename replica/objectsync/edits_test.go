@@ -37,7 +37,8 @@ func TestEditWinsOverTheOlderCopyOfAnotherCluster(t *testing.T) {
 		"with another name":  {resolutionPolicy, "theirs", westThenEast, "{service: checkout, regionOrder: [east]}", orderIsEast},
 		"a route":            {"HTTPRoute", "mine", split(onImport, 10), split(onImport, 20), func(h *harness) { h.expectWeight(20) }},
 		"a TrafficPolicy": {"TrafficPolicy", "mine", timeout + "1s}}", timeout + "7s}}", func(h *harness) {
-			if got := must.Get(json.Marshal(h.catalog.Service(serviceName("shop/checkout")).Traffic.Policy.Timeouts)); !bytes.Contains(got, []byte("7s")) {
+			got := must.Get(json.Marshal(h.catalog.Service(serviceName("shop/checkout")).Traffic.Policy.Timeouts))
+			if !bytes.Contains(got, []byte("7s")) {
 				h.Errorf("got %s", got)
 			}
 		}},

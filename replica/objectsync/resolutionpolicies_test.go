@@ -135,7 +135,8 @@ func TestResolutionPolicyConditions(t *testing.T) {
 				h.settle()
 			},
 			want: []string{
-				"Ready=False OlderPolicy: ResolutionPolicy shop/theirs of cluster west-1 is older or was edited later, and takes precedence for shop/checkout",
+				"Ready=False OlderPolicy: ResolutionPolicy shop/theirs of cluster west-1 is older or was edited later, " +
+					"and takes precedence for shop/checkout",
 				"Conflict=True OlderPolicy", "Refused=False Allowed",
 			},
 		},

@@ -105,8 +105,8 @@ func misappliedDenials(o *access.Object, services []*catalog.Service) (messages 
 				if w.Reason == access.UndeclaredProtocol {
 					messages = append(messages, w.Message)
 				} else if p.AppProtocol == "" && strings.HasPrefix(p.Name, "tcp") {
-					messages = append(messages, fmt.Sprintf("port %d of %s is named %s, so rules with methods or paths would deny nothing there; "+
-						"set its appProtocol to http, grpc or tcp, or list ports in the rules", p.Number, name, p.Name))
+					messages = append(messages, fmt.Sprintf("port %d of %s is named %s, so rules with methods or paths would "+
+						"deny nothing there; set its appProtocol to http, grpc or tcp, or list ports in the rules", p.Number, name, p.Name))
 				}
 			}
 		}

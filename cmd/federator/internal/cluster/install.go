@@ -210,7 +210,8 @@ func mayCreate(cluster *laptop.Cluster, facts *install.Facts, v deploy.Values, n
 	}
 	return fmt.Errorf("nothing was changed: the recovery key exists already, so %s may exist too, and %s would create a second federation; "+
 		"if this is the first, pass --create-before %s; to add a rebuilt cluster to the existing one, run %s",
-		v.TrustDomain, cluster.Context, now.UTC().AddDate(0, 0, 2).Format(time.DateOnly), install.Command(cluster, "join", "--to CLUSTER --install"))
+		v.TrustDomain, cluster.Context, now.UTC().AddDate(0, 0, 2).Format(time.DateOnly),
+		install.Command(cluster, "join", "--to CLUSTER --install"))
 }
 
 // createBefore gives the first pod at least a day to create the trust domain. A later copy of the cluster creates none.
