@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/kinds"
 	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/must"
@@ -46,13 +47,17 @@ func TestApplyRefusesAPolicyThatAKeptNameCannotObey(t *testing.T) {
 		f.apply(checkoutDocument)
 		set := endpointSet("eu-1", "kube", "checkout", tt.pods...)
 		set.Properties = &catalog.Properties{KeptName: tt.kept}
-		records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "eu-1"}}, {Set: &set}}
+		current := catalog.Replica{Name: "eu-0", Region: "eu-central", MaxProtocol: raftprotocol.Newest}
+		records := []catalog.Record{{Cluster: &catalog.Cluster{Name: "eu-1"}}, {Set: &set}, {Replica: &current}}
 		snapshot := catalog.Snapshot{Region: "eu-central", Version: catalog.Version{Epoch: 1, Seq: 2}, Records: records}
 		must.OK(t, f.server.Catalog.Reset(snapshot, time.Now()))
 		for _, policy := range []string{"shop/checkout", "default"} {
 			if _, err := f.applyPolicy(policy, `{"failoverRegions":["us-west"]}`); (rpc.Reason(err) == "NEEDS_FORCE") != tt.isRefused {
 				t.Errorf("%s: policy %s got %v, want a refusal: %t", name, policy, err, tt.isRefused)
 			}
+		}
+		if _, err := f.applyPolicy("shop/checkout", `{"singleWriter":true}`); (rpc.Reason(err) == "NEEDS_FORCE") != tt.isRefused {
+			t.Errorf("%s: singleWriter got %v, want a refusal: %t", name, err, tt.isRefused)
 		}
 	}
 }
