@@ -32,7 +32,8 @@ func (r *Replica) lead(ctx context.Context) {
 		return
 	case <-r.founded:
 	}
-	r.applied.Lead()
+	wasCutOff := r.follower.rollback.Unserved.Begin(ctx, r.members.Others())
+	r.applied.Lead(wasCutOff)
 	watch := r.catalog.Watch()
 	defer watch.Close()
 	revision := &objectRevision{watch: watch}

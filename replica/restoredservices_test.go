@@ -118,19 +118,25 @@ func TestAppliedServicesSurvive(t *testing.T) {
 		f.applyHosts(n, appliedHosts{"same": 103})
 		f.requireHosts(n.home, appliedHosts{"same": 103, "moved": 101, "new": 101})
 	})
-	run("a directory from a copy, which passes its old version", []int{1, 1}, func(f *simFederation) {
-		n := f.node(2, 1)
-		saveAndChange(f, n)
-		published := n.catalog.Version(n.home.name)
-		f.split(allPackets, 2)
-		f.putBackDiskCopy(n.home)
-		f.wait(3 * time.Second)
-		host := byte(103)
-		for ; n.catalog.Version(n.home.name).Compare(published) <= 0; host++ {
-			f.applyHosts(n, appliedHosts{"same": host})
-		}
-		f.requireHosts(n.home, appliedHosts{"same": host - 1, "moved": 101, "new": 101})
-	})
+	for _, restarts := range []int{0, 2} {
+		run(fmt.Sprintf("a directory from a copy passes its old version, and restarts %d times", restarts), []int{1, 1}, func(f *simFederation) {
+			n := f.node(2, 1)
+			saveAndChange(f, n)
+			published := n.catalog.Version(n.home.name)
+			f.split(allPackets, 2)
+			f.putBackDiskCopy(n.home)
+			f.wait(3 * time.Second)
+			host := byte(103)
+			for ; n.catalog.Version(n.home.name).Compare(published) <= 0; host++ {
+				f.applyHosts(n, appliedHosts{"same": host})
+			}
+			for range restarts {
+				f.restart(n)
+				f.wait(3 * time.Second)
+			}
+			f.requireHosts(n.home, appliedHosts{"same": host - 1, "moved": 101, "new": 101})
+		})
+	}
 	run("a recovery on a voter that was behind", []int{1, 3}, func(f *simFederation) {
 		behind := f.node(2, 3)
 		f.applyHosts(f.node(2, 1), before)

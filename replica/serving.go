@@ -103,6 +103,7 @@ func (r *Replica) openServers() (err error) {
 		Evidence: r.importer.Evidence, Leaderless: r.isLeaderless,
 		Unheard:      r.observer.Silent,                // streams to an unreachable region are closed
 		Contradicted: r.follower.rollback.Contradicted, // a caller has newer or different data of this region
+		NeverSent:    r.follower.rollback.Unserved.NeverSent,
 		Logger:       r.log, Registerer: r.metrics,
 	})
 	if err != nil {

@@ -110,8 +110,11 @@ func (r *storage) openCatalog() (err error) {
 		log:            r.log,
 		importsChanged: make(chan struct{}, 1),
 		now:            r.clock.Now,
-		rollback:       &rollback.Detector{Region: r.region, Members: r.members, Peers: r.peers, Started: r.clock.Now(), Log: r.log},
-		repair:         make(chan struct{}, 1),
+		rollback: &rollback.Detector{
+			Region: r.region, Members: r.members, Peers: r.peers, Started: r.clock.Now(), Log: r.log,
+			Unserved: rollback.LoadUnserved(r.region, r.dir.UnservedFile()),
+		},
+		repair: make(chan struct{}, 1),
 	}
 	loader := &replication.Tee{View: sharingView{r.catalog, r.trust}, Feed: feed, Cache: r.cache, Now: time.Now}
 	regions, err := loader.Restore()

@@ -284,5 +284,11 @@ func (d Dir) RejoinMark() string { return d.Path("returning") }
 // MergeBaseFile has the state to which the region went back, while it takes back its applied services.
 func (d Dir) MergeBaseFile() string { return d.Path("restored-services.json") }
 
+// StartFile has the applied services with which a region's only replica started, in case that was from a copy.
+func (d Dir) StartFile() string { return d.Path("started-services.json") }
+
+// UnservedFile has the regions to which a region's only replica has sent nothing since a start.
+func (d Dir) UnservedFile() string { return d.Path("unserved-regions.json") }
+
 // SupersededServicesFile has the applied services that other regions had before they were restored.
 func (d Dir) SupersededServicesFile() string { return d.Path("superseded-services.json") }

@@ -25,9 +25,10 @@ import (
 
 // Detector compares the versions of this region that other regions hold with the Raft state. It is safe for concurrent use.
 type Detector struct {
-	Region  *consensus.Region
-	Members *membership.Members
-	Peers   *membership.Peers
+	Region   *consensus.Region
+	Members  *membership.Members
+	Peers    *membership.Peers
+	Unserved *Unserved
 	// Started is when this replica started.
 	Started time.Time
 	Log     *slog.Logger
@@ -93,6 +94,7 @@ func (d *Detector) IsSuperseded() bool {
 // ignored while the region already waits for a new epoch. A fork in an earlier epoch is ignored too, because the snapshot of the
 // current epoch replaces that data.
 func (d *Detector) Examine(ctx context.Context) error {
+	d.Unserved.Forget()
 	region, c, ok := d.nextClaim()
 	if _, hasLeader := d.Region.Leader(); !ok || !hasLeader {
 		return nil

@@ -53,11 +53,12 @@ type Applied struct {
 	region    *consensus.Region
 	members   *membership.Members
 	path      string
+	startPath string
 	log       *slog.Logger
 
 	// starts are the states from which this process may have started, the most exact first. [Applied.Lead] chooses one.
 	starts      []*appliedCopy
-	start       *appliedCopy
+	start       *mergeBase
 	chooseStart sync.Once
 	started     time.Time
 
@@ -133,7 +134,7 @@ func NewApplied(authority *registry.Registry, dir datadir.Dir) *Applied {
 	region, members, log := authority.Region, authority.Members, authority.Log
 	a := &Applied{
 		authority: authority, region: region, members: members, path: dir.MergeBaseFile(), log: log,
-		started: time.Now(), settled: map[string]bool{},
+		startPath: dir.StartFile(), started: time.Now(), settled: map[string]bool{},
 	}
 	// A restore or a recovery leaves its result in a snapshot. A directory from a copy has no such mark, and its Raft log is not
 	// replayed yet. Its cache lacks at most the last moment, whose writes then count as made since the restore.
@@ -148,17 +149,32 @@ func NewApplied(authority *registry.Registry, dir datadir.Dir) *Applied {
 }
 
 // Lead notes the state from which this process started. Call it when the replica becomes the leader, before its tasks write.
-func (a *Applied) Lead() {
+//
+// A region's only replica stores that state. If it has been cut off since an earlier start, that one may have been from a copy, and counts.
+func (a *Applied) Lead(wasCutOff bool) {
 	a.chooseStart.Do(func() {
 		var now catalog.Version
 		a.region.Read(func(s *state.State) { now = s.Version() })
 		for _, c := range a.starts {
 			if a.start == nil && c.Version.Epoch == now.Epoch && c.Version.Seq <= now.Seq {
-				a.start = c
+				a.start = a.baseOf(c)
 			}
 		}
 		a.starts = nil
+		var earlier mergeBase
+		switch {
+		case wasCutOff && load(a.startPath, &earlier, a.log) && earlier.Version.Epoch == now.Epoch:
+			a.start = &earlier
+		case a.start != nil && len(a.region.Replicas()) == 1 && len(a.members.Others()) > 0:
+			if err := datadir.WriteJSON(a.startPath, a.start); err != nil {
+				a.log.Warn("could not store the state at the start", "error", err)
+			}
+		}
 	})
+}
+
+func (a *Applied) baseOf(start *appliedCopy) *mergeBase {
+	return &mergeBase{Started: a.started, Version: start.Version, Clusters: start.Clusters, Digests: start.digests()}
 }
 
 // begin records the backup, unless that was done before a restart. The leader calls it while the region waits for its new epoch.
@@ -171,11 +187,12 @@ func (a *Applied) begin() error {
 	}
 	// A process that needs a second epoch has met a region that knows a higher one, and still has the same backup.
 	if isSecond := a.base != nil && a.start != nil && a.start.Version.Epoch != epoch; !isSecond {
-		start := a.start
-		if start == nil { // this replica has joined since the restore, or has no cache
-			start = copyOf(a.region.Own())
+		if a.start == nil { // this replica has joined since the restore, or has no cache
+			a.base = a.baseOf(copyOf(a.region.Own()))
+		} else {
+			a.base = new(*a.start)
+			a.base.Digests = maps.Clone(a.start.Digests)
 		}
-		a.base = &mergeBase{Started: a.started, Version: start.Version, Clusters: start.Clusters, Digests: start.digests()}
 	}
 	a.base.Since, a.base.Epoch = time.Now(), epoch
 	a.mu.Lock()

@@ -46,6 +46,9 @@ type ServerConfig struct {
 	// called, with forked set, if their records differ at the same version. It reports whether the claim will be examined, and
 	// may thus start a new epoch. It is optional, and must not block.
 	Contradicted func(callerRegion string, held catalog.Version, forked bool) (examined bool)
+	// NeverSent is called before each stream of the local region to another one. It reports whether the caller holds a version that it
+	// cannot have from the region's present history. Optional.
+	NeverSent func(callerRegion string, held catalog.Version) bool
 
 	Logger     *slog.Logger          // default: discard
 	Registerer prometheus.Registerer // default: none
@@ -138,7 +141,8 @@ func (s *Server) compareHistory(caller Caller, req *pb.WatchRequest, version cat
 	if region != s.cfg.Region || caller.Region == region || s.cfg.Removed(caller.Region, req.GetCallerEpoch()) {
 		return false, nil
 	}
-	if d, ok := s.cfg.Exports.(digester); ok {
+	forked = s.cfg.NeverSent != nil && s.cfg.NeverSent(caller.Region, held)
+	if d, ok := s.cfg.Exports.(digester); ok && !forked {
 		forked = d.forkedAt(region, held, req.GetDigest())
 	}
 	if !forked && held.Compare(version) <= 0 {

@@ -49,6 +49,7 @@ func TestPostgresHasOneWriter(t *testing.T) {
 	s := newShop(t, f, "shop")
 	s.succeeds("runs as region", "install --replicas 1 --node-daemon --context west --trust-domain "+trustDomain+" --recovery-key-file "+f.dir+"/key")
 	s.succeeds("is linked", "join --install --replicas 1 --to west --context east")
+	must.OK(t, f.each(t.Context(), f.equip))
 	kubectl := func(region string, args ...string) string {
 		return must.Get(s.world.Kubectl(t.Context(), region, append([]string{"-n", "shop"}, args...)...))
 	}

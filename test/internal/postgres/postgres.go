@@ -17,7 +17,7 @@ import (
 // The service, its health check, and the regions.
 const (
 	Service    = "shop/db"
-	Check      = `psql -Atc 'select pg_is_in_recovery()' | grep -qx f`
+	Check      = `test "$(psql -Atc 'select pg_is_in_recovery()')" = f`
 	West, East = "west", "east"
 )
 
