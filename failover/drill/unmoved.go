@@ -31,13 +31,18 @@ func (ev *evaluator) keptNames() (out []Finding) {
 		if len(clusters) == 0 {
 			continue
 		}
+		why := whatif.WhyImmovable(s, clusters)
+		cannot := "cannot"
+		if why == catalog.KeyRemoved { // each new move adds the key again, but it may be removed again too
+			cannot = "may fail to"
+		}
 		out = append(out, Finding{
 			Code:     keptName,
 			Severity: Warns,
 			Subject:  "service " + s.Name.String(),
 			Count:    1,
-			Found: fmt.Sprintf("the drill cannot move the calls to %s in cluster %s, because %s",
-				whatif.OwnName(s.Name), brief.List(clusters, 5), whatif.WhyImmovable(s, clusters)),
+			Found: fmt.Sprintf("the drill %s move the calls to %s in cluster %s, because %s",
+				cannot, whatif.OwnName(s.Name), brief.List(clusters, 5), why),
 			Do: fmt.Sprintf("see the form in effect, or change it, with: federator export %s -n %s --keep-name=full --context CLUSTER",
 				s.Name.Name, s.Name.Namespace),
 		})
