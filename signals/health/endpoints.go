@@ -2,12 +2,13 @@ package health
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/federator/federator/catalog"
 )
 
 // endpoints counts those of a service, a cluster or a region. Those that drain or are in maintenance stop on purpose,
-// and are not among them.
+// and are not among them. Nor are standbys.
 type endpoints struct {
 	total int
 	// serving are healthy or degraded, failing are unhealthy or degraded, and unchecked have no result yet.
@@ -16,13 +17,21 @@ type endpoints struct {
 	stale int
 }
 
+// hasStandbys reports whether the endpoints of a backend that fail their check do so on purpose, because another server of the
+// service is the one that takes writes.
+func hasStandbys(s *catalog.Service, b *catalog.Backend, cond *catalog.Conditions) bool {
+	p := s.Primary
+	return p != nil && p.Serving != "" && (b.Region != p.Serving || slices.Contains(s.Writers(cond), p.Serving))
+}
+
 // endpointsOf counts the endpoints of a region that is out as failing, whatever it last reported.
-func endpointsOf(b *catalog.Backend, cond *catalog.Conditions) endpoints {
+func endpointsOf(s *catalog.Service, b *catalog.Backend, cond *catalog.Conditions) endpoints {
 	e := endpoints{total: len(b.Health)}
 	if cond.Reach[b.Region] == catalog.Out {
 		e.failing = e.total
 		return e
 	}
+	failsOnPurpose := hasStandbys(s, b, cond)
 	for _, h := range b.Health {
 		switch h {
 		case catalog.Healthy:
@@ -31,7 +40,11 @@ func endpointsOf(b *catalog.Backend, cond *catalog.Conditions) endpoints {
 			e.serving++
 			e.failing++
 		case catalog.Unhealthy:
-			e.failing++
+			if failsOnPurpose {
+				e.total--
+			} else {
+				e.failing++
+			}
 		case catalog.Unknown:
 			e.unchecked++
 		case catalog.Draining:

@@ -104,7 +104,7 @@ func (r *Result) addServices(in Input) map[string]endpoints {
 		var all endpoints
 		parts = parts[:0]
 		for i := range s.Backends {
-			parts = append(parts, endpointsOf(&s.Backends[i], in.Conditions))
+			parts = append(parts, endpointsOf(s, &s.Backends[i], in.Conditions))
 			all = all.plus(parts[i])
 		}
 		h := r.services[s.Name]

@@ -82,11 +82,12 @@ func (f *finder) suffersFromLoss(to Destination, link problem.Link, isLost func(
 		return false
 	}
 	var lost, others endpoints
-	for _, b := range f.Services[i].Backends {
+	s := f.Services[i]
+	for _, b := range s.Backends {
 		if isLost(b.Region) {
-			lost = lost.plus(endpointsOf(&b, f.Conditions))
+			lost = lost.plus(endpointsOf(s, &b, f.Conditions))
 		} else {
-			others = others.plus(endpointsOf(&b, f.Conditions))
+			others = others.plus(endpointsOf(s, &b, f.Conditions))
 		}
 	}
 	if lost.serving == lost.total {

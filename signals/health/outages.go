@@ -84,7 +84,7 @@ func (down downClusters) update(c *catalog.Catalog, changes catalog.Changes) (ch
 	for _, name := range names {
 		count := 0
 		if s := c.Service(name); s != nil {
-			count = len(lists.Filter(s.Backends, func(b catalog.Backend) bool { return endpointsOf(&b, conditions).isDown() }))
+			count = len(lists.Filter(s.Backends, func(b catalog.Backend) bool { return endpointsOf(s, &b, conditions).isDown() }))
 		}
 		changed = changed || count != down[name]
 		down[name] = count
