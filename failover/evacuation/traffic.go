@@ -13,6 +13,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/brief"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/telemetry/arrivals"
 )
 
 // maxNamed limits the callers that are named for one evacuation.
@@ -21,11 +22,15 @@ const maxNamed = 50
 // arrivesNowhere ends the sentence about a caller that has an outage.
 const arrivesNowhere = ", and has reached no other server"
 
+// unsettled is the note on an evacuation until shortly after its ramp.
+const unsettled = "resolvers may still hand out the evacuated addresses"
+
 // List implements the gRPC service.
 func (s *Service) List(ctx context.Context, _ *evacuationpb.ListRequest) (*evacuationpb.ListResponse, error) {
 	facts := s.facts()
 	out := &evacuationpb.ListResponse{}
-	out.Evacuations, out.ScopedEvacuations = describeAll(facts, s.Catalog.ScopedEvacuations())
+	active := s.Catalog.ScopedEvacuations()
+	out.Evacuations, out.ScopedEvacuations = describeAll(facts, active)
 	all := slices.Concat(out.Evacuations, out.ScopedEvacuations)
 	if len(all) == 0 {
 		return out, nil
@@ -33,6 +38,12 @@ func (s *Service) List(ctx context.Context, _ *evacuationpb.ListRequest) (*evacu
 	look := s.Callers(ctx, catalog.Scope{}, time.Now())
 	for _, e := range all {
 		describeTraffic(e, look, facts.Services)
+		isRecent := func(a *catalog.ActiveEvacuation) bool {
+			return a.Scope == ScopeOf(e) && a.Shape.Hold > 0 && facts.Now.Sub(a.Started) < time.Duration(a.Shape.Ramp)+arrivals.Settle
+		}
+		if slices.ContainsFunc(active, isRecent) {
+			e.Advice = append(e.Advice, unsettled)
+		}
 	}
 	out.UnmeasuredRegions = slices.DeleteFunc(facts.Conditions.Regions(), look.HasClientsOf)
 	return out, nil
@@ -97,11 +108,21 @@ func describeTraffic(e *pb.EvacuationInfo, look *ledger.Look, services []*catalo
 	e.Unmeasured = unmeasured.Missing("")
 }
 
-// IsQuiet reports whether an evacuation from [Service.List] has moved all traffic, and each source confirms that none is left.
-func IsQuiet(e *pb.EvacuationInfo) bool {
+// IsVacated reports whether work on the scope of an evacuation from [Service.List] can begin. All traffic has moved, all clients can
+// know that, and each source confirms that none is left.
+func IsVacated(e *pb.EvacuationInfo) bool {
 	isZero := func(amount *float64) bool { return amount != nil && *amount == 0 }
-	isWhole := e.GetScope() == nil || e.GetScope().GetMovedPercent() == 100
-	return isWhole && e.GetIgnored() == "" && isZero(e.RequestsPerSecond) && isZero(e.Open) && len(e.GetStillCalling()) == 0
+	isWhole := e.GetScope() == nil || e.GetScope().GetMovedPercent() == 100 && e.GetScope().GetPhase() != string(catalog.PhaseReturn)
+	isKnown := !slices.Contains(e.GetAdvice(), unsettled) && !MissesARegion(ScopeOf(e), e.GetNotFollowedBy())
+	isQuiet := isZero(e.RequestsPerSecond) && isZero(e.Open) && len(e.GetStillCalling()) == 0
+	return isWhole && isKnown && isQuiet && e.GetIgnored() == ""
+}
+
+// MissesARegion reports whether clients outside the scope may not learn of an evacuation. Each entry begins with a region's name.
+func MissesARegion(scope catalog.Scope, notFollowedBy []string) bool {
+	return slices.ContainsFunc(notFollowedBy, func(entry string) bool {
+		return scope != catalog.Scope{Region: scope.Region} || !strings.HasPrefix(entry, scope.Region+" ")
+	})
 }
 
 // Outages returns what an evacuation from [Service.List] says about the callers that have left it, and have arrived nowhere.

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -228,7 +227,7 @@ func (a *app) startEvacuation(ctx context.Context, scope catalog.Scope, f *evacu
 	switch {
 	case err != nil:
 		return err
-	case len(failing) > 0 || started.GetIgnored() != "" || missesARegion(scope, started.GetNotFollowedBy()):
+	case len(failing) > 0 || started.GetIgnored() != "" || evacuation.MissesARegion(scope, started.GetNotFollowedBy()):
 		return cli.ErrProblems // a script must not go on to switch the place off
 	case f.wait:
 		return a.awaitEvacuation(ctx, scope, f.ramp, f.waitTimeout)
@@ -261,13 +260,6 @@ func failingStandbys(plan *drill.Plan) (failing []string) {
 	return failing
 }
 
-// missesARegion reports whether clients outside the scope may not learn of an evacuation. Each entry begins with a region's name.
-func missesARegion(scope catalog.Scope, notFollowedBy []string) bool {
-	return slices.ContainsFunc(notFollowedBy, func(entry string) bool {
-		return scope != catalog.Scope{Region: scope.Region} || !strings.HasPrefix(entry, scope.Region+" ")
-	})
-}
-
 func planEvacuation(ctx context.Context, client evacuationpb.EvacuationsClient,
 	r *evacuationpb.StartRequest) (*drill.Plan, *evacuationpb.PlanResponse, error) {
 	response, err := client.Plan(ctx, r)
@@ -289,7 +281,7 @@ func (a *app) showDryRun(ctx context.Context, client evacuationpb.EvacuationsCli
 	f.probing.amendPlan(plan)
 	unsafe := plan.Unsafe()
 	doubt := plan.Doubt()
-	if plan.Verdict == drill.PlanSafe && missesARegion(plan.Scope, response.GetNotFollowedBy()) {
+	if plan.Verdict == drill.PlanSafe && evacuation.MissesARegion(plan.Scope, response.GetNotFollowedBy()) {
 		plan.Verdict = drill.PlanUnknown
 		doubt = "the clients of a region might not follow"
 	}

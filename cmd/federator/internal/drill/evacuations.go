@@ -105,7 +105,7 @@ func (a *app) awaitEvacuation(ctx context.Context, scope catalog.Scope, ramp, ti
 		case e == nil || e.GetScope().GetPhase() == string(catalog.PhaseReturn):
 			return giveUp("the evacuation of " + scope.String() + " has ended, and it may have been in use until then; " +
 				"move the callers that stayed, or start it again with a longer --for")
-		case evacuation.IsQuiet(e) && !missesARegion(scope, e.GetNotFollowedBy()):
+		case evacuation.IsVacated(e):
 			a.Progress("nothing calls " + scope.String() + " any more, and the evacuation lasts another " + output.Rounded(e.GetRemaining()))
 			return nil
 		}
