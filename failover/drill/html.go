@@ -36,9 +36,14 @@ func (r *Report) HTML(w io.Writer) error {
 // forPage returns the time axis of the charts, and a copy of the report without control characters and samples beyond that axis.
 func (r *Report) forPage() (*Report, axis) {
 	r = r.sanitized()
+	r.Verdict = r.Standing()
 	timeAxis := r.span()
 	for i := range r.Regions {
-		r.Regions[i].Samples = timeAxis.within(r.Regions[i].Samples)
+		region := &r.Regions[i]
+		region.Samples = timeAxis.within(region.Samples)
+		if region.Samples == nil && region.Verdict == Unproven && !r.Final {
+			region.Verdict = Judging
+		}
 	}
 	return r, timeAxis
 }
@@ -124,9 +129,15 @@ func (r *Report) regionTable() g.Node {
 		if region.Reason != "" {
 			why = region.Reason + ". " + why
 		}
+		counted := func(n uint64) g.Node {
+			if region.Samples == nil {
+				return cell("n", "–")
+			}
+			return cell("n", n)
+		}
 		return h.Tr(
 			reportpage.RowHeader(region.Region), cell("", region.Vote), cell("n", cmp.Or(r.shiftedAfter(&region), "–")),
-			cell("n", region.Tally.Lookups), cell("n", region.Tally.Failed), cell("n", region.Tally.Late),
+			counted(region.Tally.Lookups), counted(region.Tally.Failed), counted(region.Tally.Late),
 			cell("n", formatLatency(region.P50)), cell("n", formatLatency(region.P99)),
 			reportpage.Pill(string(region.Verdict), region.Verdict.Text()), cell("why", why),
 		)
@@ -188,6 +199,9 @@ func (r *Report) tiles() []reportpage.Tile {
 	}
 	if r.Totals.Requests.Total > 0 {
 		out = append(out, r.requestTile())
+	}
+	if !r.Final { // the sums lack the regions that have not reported yet
+		out = nil
 	}
 	slowest, where := time.Duration(0), ""
 	for i := range r.Regions {

@@ -18,6 +18,8 @@ const (
 	Open Verdict = "open"
 	// Unproven means that no harm was found, but that some evidence is missing.
 	Unproven Verdict = "unproven"
+	// Judging is only shown, and never stored or sent as a report's verdict. See [Report.Standing].
+	Judging Verdict = "judging"
 )
 
 // Text returns the verdict as people read it.
@@ -83,6 +85,14 @@ type Report struct {
 	Events  []Event        `json:"events"`
 	// Made is when the report was generated.
 	Made time.Time `json:"made"`
+}
+
+// Standing returns the verdict for a web page. A drill is not called unproven while its evidence may still arrive.
+func (r *Report) Standing() Verdict {
+	if r.Verdict == Unproven && !r.Final {
+		return Judging
+	}
+	return r.Verdict
 }
 
 // Tally counts DNS answers and xDS requests while the drill ran.

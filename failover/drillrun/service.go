@@ -338,7 +338,8 @@ func (s *Service) DrillVerdicts(limit int) map[string]string {
 	drills := s.Catalog.Drills()
 	for _, d := range drills[max(0, len(drills)-limit):] {
 		if isOver(&d) {
-			verdicts[d.ID] = string(drill.MakeReport(s.story(d)).Verdict)
+			report := drill.MakeReport(s.story(d))
+			verdicts[d.ID] = string(report.Standing())
 		}
 	}
 	return verdicts

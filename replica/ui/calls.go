@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/rolloutpb"
 )
@@ -38,6 +39,14 @@ func (s *Server) callOf(name string) (call, bool) {
 		return forward(true, pb.Operator_StartDrill_FullMethodName, &pb.StartDrillRequest{}, &pb.DrillInfo{})
 	case "stop-drill":
 		return forward(true, pb.Operator_StopDrill_FullMethodName, &pb.StopDrillRequest{}, &pb.DrillInfo{})
+	case "plan-evacuation":
+		return forward(false, evacuationpb.Evacuations_Plan_FullMethodName, &evacuationpb.StartRequest{}, &evacuationpb.PlanResponse{})
+	case "find-weakened":
+		return forward(false, evacuationpb.Evacuations_FindWeakened_FullMethodName, &evacuationpb.StartRequest{}, &evacuationpb.Weakened{})
+	case "start-evacuation":
+		return forward(true, evacuationpb.Evacuations_Start_FullMethodName, &evacuationpb.StartRequest{}, &pb.EvacuationInfo{})
+	case "stop-evacuation":
+		return forward(true, evacuationpb.Evacuations_Stop_FullMethodName, &evacuationpb.StopRequest{}, &evacuationpb.StopResponse{})
 	case "plan-rollout":
 		return forward(false, rolloutpb.Rollouts_Plan_FullMethodName, &rolloutpb.StartRequest{}, &rolloutpb.StartResponse{})
 	case "start-rollout":

@@ -27,7 +27,7 @@ func (s *Server) reportKey(drill string) string {
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
-// reportSource publishes the verdict on a drill and the URL of its report. The regions' samples
+// reportSource publishes the URL of a drill's report. The regions' samples
 // arrive after the drill has ended, so the URL changes whenever the report does.
 func (s *Server) reportSource(parameters []byte) (source, error) {
 	var request pb.ReportDrillRequest
@@ -40,7 +40,7 @@ func (s *Server) reportSource(parameters []byte) (source, error) {
 		}
 		digest := sha256.Sum256(response.GetReport())
 		query := url.Values{"key": {s.reportKey(response.GetId())}, "version": {hex.EncodeToString(digest[:4])}}
-		return json.Marshal(map[string]string{"verdict": response.GetVerdict(), "url": "/reports/" + url.PathEscape(response.GetId()) + "?" + query.Encode()})
+		return json.Marshal(map[string]string{"url": "/reports/" + url.PathEscape(response.GetId()) + "?" + query.Encode()})
 	}), err
 }
 

@@ -31,7 +31,7 @@ type Config struct {
 	// Dial connects to an agent. It is called again whenever the connection is lost, and its context
 	// limits only the attempt.
 	Dial func(context.Context) (Conn, error)
-	// AllowChanges lets the page start and stop drills and rollouts, if the operator's role does too.
+	// AllowChanges lets the page start and stop evacuations, drills and rollouts, if the operator's role does too.
 	AllowChanges bool
 	// Demo adds the controls of "federator dev". It may be nil.
 	Demo Demo
@@ -91,7 +91,7 @@ func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	views := []string{
 		"{$}", "services", "services/{namespace}/{name}", "graph", "operations", "drills/{id}", "rollouts/{id}", "identity", "problems",
-		"audit", "ingress", "sidecars", "external", "maintenance", "what-if",
+		"audit", "ingress", "sidecars", "external", "maintenance", "what-if", "evacuations",
 	}
 	for _, view := range views {
 		mux.HandleFunc("GET /"+view, func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, static, "static/page.html") })

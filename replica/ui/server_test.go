@@ -161,7 +161,11 @@ func TestRefusedRequestsNeverReachTheAgent(t *testing.T) {
 
 func TestAReadOnlyPagePlansButChangesNothing(t *testing.T) {
 	f := start(t, false)
-	for name, want := range map[string]int{"start-drill": 403, "stop-drill": 403, "start-rollout": 403, "command-rollout": 403, "plan-drill": 200, "plan-rollout": 200} {
+	for name, want := range map[string]int{
+		"plan-drill": 200, "start-drill": 403, "stop-drill": 403,
+		"plan-rollout": 200, "start-rollout": 403, "command-rollout": 403,
+		"plan-evacuation": 200, "start-evacuation": 403, "stop-evacuation": 403,
+	} {
 		if got := f.send("POST", "/api/call/"+name, "{}").StatusCode; got != want {
 			t.Errorf("%s: status %d, want %d", name, got, want)
 		}

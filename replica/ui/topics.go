@@ -2,8 +2,10 @@ package ui
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -12,12 +14,16 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/federator/federator/failover/evacuation"
 	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/api/evacuationpb"
 	"github.com/federator/federator/internal/api/livepb"
 	"github.com/federator/federator/internal/api/loadpb"
 	"github.com/federator/federator/internal/api/lookupspb"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/api/primarypb"
 	"github.com/federator/federator/internal/api/whatifpb"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/problem/plainerror"
 	"github.com/federator/federator/internal/wait"
 )
@@ -69,7 +75,11 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 	case "history":
 		return polled(a, loadpb.Load_History_FullMethodName, &loadpb.HistoryRequest{}, &loadpb.HistoryResponse{}, parameters, 5*time.Second)
 	case "whatif":
-		return analyses(a, parameters)
+		return polled(a, whatifpb.WhatIf_Analyze_FullMethodName, &whatifpb.AnalyzeRequest{}, &whatifpb.Analysis{}, parameters, 5*time.Second)
+	case "evacuations":
+		return repeat(time.Second, a.evacuations), nil
+	case "primaries":
+		return repeat(time.Second, a.primaries), nil
 	case "ca":
 		return polled(a, pb.Operator_CAStatus_FullMethodName, &pb.CAStatusRequest{}, &pb.CAStatusResponse{}, parameters, time.Second)
 	case "report":
@@ -157,22 +167,28 @@ func polled(a *agent, method string, request, response proto.Message, parameters
 	}), protojson.Unmarshal(parameters, request)
 }
 
-// analyses returns the source of the verdicts of what-if.
-func analyses(a *agent, parameters []byte) (source, error) {
-	request := &whatifpb.AnalyzeRequest{}
-	return repeat(5*time.Second, func(ctx context.Context) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		var analysis *whatifpb.Analysis
-		err := a.use(ctx, func(conn Conn) (err error) {
-			analysis, err = whatifpb.NewWhatIfClient(conn).Analyze(ctx, request)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		return encode(analysis)
-	}), protojson.Unmarshal(parameters, request)
+// evacuations returns the active evacuations, each with the judgement for which "federator evacuate --wait" waits.
+func (a *agent) evacuations(ctx context.Context) ([]byte, error) {
+	var list evacuationpb.ListResponse
+	if err := a.invoke(ctx, evacuationpb.Evacuations_List_FullMethodName, &evacuationpb.ListRequest{}, &list); err != nil {
+		return nil, err
+	}
+	data, err := encode(&list)
+	if err != nil {
+		return nil, err
+	}
+	vacated := lists.Map(slices.Concat(list.GetEvacuations(), list.GetScopedEvacuations()), evacuation.IsVacated)
+	return json.Marshal(map[string]any{"list": json.RawMessage(data), "vacated": vacated})
+}
+
+// primaries returns the services with one writer. An agent of release 0.8.0 lacks the method, and has none.
+func (a *agent) primaries(ctx context.Context) ([]byte, error) {
+	var list primarypb.PrimaryList
+	err := a.invoke(ctx, primarypb.Primaries_List_FullMethodName, &primarypb.ListRequest{}, &list)
+	if err != nil && status.Code(err) != codes.Unimplemented {
+		return nil, err
+	}
+	return encode(&list)
 }
 
 func repeat(every time.Duration, get func(context.Context) ([]byte, error)) source {

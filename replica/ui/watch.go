@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxTopics = 10
+	maxTopics = 12
 	// heartbeatEvery lets the page notice a server that has stopped without closing the connection.
 	heartbeatEvery = 2 * time.Second
 	writeTimeout   = 30 * time.Second

@@ -117,6 +117,12 @@ func TestThePageOfOneAgent(t *testing.T) {
 	b.sees("Your role can only view")
 	b.until("(import('/static/connection.js').then(c => c.call('stop-drill', {})).catch(e => window.refusal = e.message), true)")
 	b.until("/role/.test(window.refusal)")
+	b.visit("/evacuations?plan=evacuation")
+	b.fill("region", "solo")
+	b.click("#plan")
+	b.has("#start:disabled")
+	b.until("(import('/static/connection.js').then(c => c.call('start-evacuation', {})).catch(e => window.refusal = e.message), true)")
+	b.until("/role/.test(window.refusal)")
 }
 
 func TestThePageOfAReplicaWithoutALeaderShowsNothingAsGood(t *testing.T) {

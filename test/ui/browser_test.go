@@ -125,6 +125,16 @@ func (b *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	must.OK(b, chromedp.Do(b.ctx, actions...))
 }
 
+// step runs a subtest in the tab.
+func (b *tab) step(name string, run func()) (passed bool) {
+	parent := b.TB.(*testing.T)
+	defer func() { b.TB = parent }()
+	return parent.Run(name, func(t *testing.T) {
+		b.TB = t
+		run()
+	})
+}
+
 // open loads the URL that a command printed. The tab leaves the page before the test stops that command, because the
 // browser logs a stream that breaks.
 func (b *tab) open(url string) {

@@ -50,11 +50,7 @@ func TestThePageOfDev(t *testing.T) {
 		{"failed endpoint", b.checkFailedEndpoint},
 		{"killed region", b.checkKilledRegion},
 	} {
-		passed := t.Run(step.name, func(t *testing.T) {
-			b.TB = t
-			step.run()
-		})
-		if !passed {
+		if !b.step(step.name, step.run) {
 			return
 		}
 	}
@@ -192,7 +188,7 @@ func (b *tab) checkRollout() {
 	b.fits()
 
 	b.visit("/operations?plan=rollout")
-	b.fill("interval", "10m")
+	b.fill("to", "checkout-v2", "interval", "10m")
 	b.click("#plan")
 	b.click("#start")
 	b.click("#confirm")

@@ -44,9 +44,11 @@ func TestThePageShowsADrillThatPassesAndACallerThatStays(t *testing.T) {
 	t.Log("a drill passes")
 	b.startDrill("region", "west", "ramp", "0s", "hold", "20s", "return", "0s")
 	b.has(".ribbon[data-from=west][data-to=east]")
-	b.has("iframe")
-	b.until("document.querySelector('h1 .badge').innerText === 'Passed'")
 	const report = "document.querySelector('iframe').contentDocument"
+	b.until("document.querySelector('h1 .badge').innerText === 'Judging'")
+	b.until("%[1]s.querySelector('#verdict.judging') && !/unproven|failed lookups/i.test(%[1]s.body.innerText)", report)
+	b.inspect(view{"drill-judging", b.evaluate("location.pathname"), "h1 .badge"}, 2)
+	b.until("document.querySelector('h1 .badge').innerText === 'Passed'")
 	b.until("%[1]s.querySelector('#verdict.passed') && %[1]s.querySelectorAll('.pill.passed').length === 2", report)
 	b.inspect(view{"drill-passed", b.evaluate("location.pathname"), "h1 .badge.good"}, 2)
 	b.visit("/operations", "Passed")

@@ -34,13 +34,22 @@ func TestTheJobsOfANewUser(t *testing.T) {
 		{"shares add up", func() { b.checkSharesAddUp(f, agent) }},
 		{"no band crosses a label on a phone", b.checkFlowsOnAPhone},
 		{"a form forgives spaces, and names a wrong duration", b.checkFormInput},
+		{"a reload keeps a form", b.checkReload},
+		{"a mistyped service is not called unsafe", b.checkMistypedService},
+		{"a large number is refused in its field", b.checkLargeNumbers},
+		{"priorities count as in resolve", func() {
+			b.visit("/services/shop/cart")
+			b.until("document.querySelector('.rank').innerText === '0'")
+		}},
 		{"Back returns to the values and the position", b.checkBack},
 		{"Back closes a dialog", b.checkBackClosesADialog},
 		{"a report shows its verdicts on a phone", func() { b.checkReportOnAPhone(agent) }},
+		{"a report's charts say that they scroll", b.checkChartsOnAPhone},
+		{"a report that fails to load says so", b.checkFailedReport},
 		{"without a connection, no view claims anything", func() { b.checkViewsWithoutAConnection(agent.Kill, stop) }},
 	} {
-		t.Run(job.name, func(t *testing.T) {
-			b.TB = t
+		b.step(job.name, func() {
+			b.evaluate("sessionStorage.clear(); ''")
 			b.do(chromedp.EmulateViewport(1440, 900))
 			job.run()
 		})
@@ -109,6 +118,54 @@ func (b *tab) checkFormInput() {
 	}
 }
 
+func (b *tab) checkReload() {
+	b.visit("/operations?plan=drill")
+	b.fill("region", "asia", "service", "shop/cart")
+	b.visit("/operations?plan=drill")
+	b.until("document.querySelector('[name=region]').value === 'asia' && document.querySelector('[name=service]').value === 'shop/cart'")
+}
+
+func (b *tab) checkMistypedService() {
+	b.visit("/operations?plan=drill")
+	b.fill("service", "shop/crat")
+	b.click("#plan")
+	b.sees("there is no such service")
+	b.until("!/unsafe|Start anyway/.test(document.body.innerText)")
+}
+
+func (b *tab) checkLargeNumbers() {
+	for _, c := range []struct{ form, field, value string }{
+		{"rollout", "minRequests", "99999999999"},
+		{"rollout", "steps", "99999999999"},
+		{"drill", "hold", "999999h999999h999999h"},
+		{"drill", "abort", "99999999999"},
+	} {
+		b.visit("/operations?plan=" + c.form)
+		if c.form == "drill" {
+			b.fill("kind", "fault")
+		}
+		b.fill(c.field, c.value)
+		b.has("[name=" + c.field + "]:invalid")
+	}
+}
+
+func (b *tab) checkChartsOnAPhone() {
+	b.do(chromedp.EmulateViewport(375, 800))
+	b.visit("/drills/short")
+	b.until(`(plot => plot.scrollWidth <= plot.clientWidth || getComputedStyle(plot, '::before').content.includes('Scroll'))(
+		document.querySelector('iframe').contentDocument.querySelector('.plot'))`)
+}
+
+func (b *tab) checkFailedReport() {
+	b.visit("/drills/short")
+	b.until("document.querySelector('iframe').contentDocument.getElementById('verdict') && !document.querySelector('h1 .busy')")
+	b.evaluate("document.querySelector('iframe').src = '/reports/short'; ''") // without its key
+	b.sees("The report could not be loaded")
+	b.click("#retry")
+	b.until("document.querySelector('iframe').contentDocument.getElementById('verdict')")
+	b.takeConsole() // the browser logs the request that failed
+}
+
 func (b *tab) checkBack() {
 	b.visit("/operations?plan=drill")
 	b.typeInto("reason", "monthly drill")
@@ -152,6 +209,7 @@ func (b *tab) checkViewsWithoutAConnection(losses ...func()) {
 	for _, lose := range losses {
 		lose()
 		b.sees("Not live")
+		b.until("getComputedStyle(document.querySelector('.outdated')).opacity === '1'") // old data must stay readable
 		for _, path := range []string{"/", "/services", "/graph", "/what-if"} {
 			b.click("nav a[href='" + path + "']")
 			b.until("location.pathname === %q && document.querySelector('.view').textContent.includes('This view has no data')", path)

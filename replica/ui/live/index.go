@@ -38,6 +38,16 @@ func healthyIn(b *catalog.Backend, cond *catalog.Conditions) (healthy uint32) {
 	return healthy
 }
 
+// expectedIn counts the endpoints of a cluster without its standbys, which fail their check on purpose.
+func expectedIn(b *catalog.Backend) (expected uint32) {
+	for _, h := range b.Health {
+		if h != catalog.Unhealthy || b.Role != catalog.NotPrimary {
+			expected++
+		}
+	}
+	return expected
+}
+
 // index is a copy of the catalog's services that is updated by its changes.
 type index struct {
 	cond    *catalog.Conditions
@@ -106,7 +116,7 @@ func (x *index) rebuild(services []*catalog.Service, now time.Time) {
 func (x *index) add(s *catalog.Service) *entry {
 	for i := range s.Backends {
 		x.healthy[s.Backends[i].Set.Cluster] += healthyIn(&s.Backends[i], x.cond)
-		x.total[s.Backends[i].Set.Cluster] += uint32(len(s.Backends[i].Health))
+		x.total[s.Backends[i].Set.Cluster] += expectedIn(&s.Backends[i])
 	}
 	x.entries[s.Name] = newEntry(s, x.cond)
 	return x.entries[s.Name]
@@ -118,7 +128,7 @@ func (x *index) replace(name catalog.ServiceName, s *catalog.Service, now time.T
 	if before != nil {
 		for i := range before.Backends {
 			x.healthy[before.Backends[i].Set.Cluster] -= healthyIn(&before.Backends[i], x.cond)
-			x.total[before.Backends[i].Set.Cluster] -= uint32(len(before.Backends[i].Health))
+			x.total[before.Backends[i].Set.Cluster] -= expectedIn(&before.Backends[i])
 		}
 		delete(x.entries, name)
 	}

@@ -6,6 +6,7 @@ import {applyTheme, sectionOf, shell} from './shell.js';
 import audit from './views/audit.js';
 import coverage from './views/coverage.js';
 import drill from './views/drill.js';
+import evacuations from './views/evacuations.js';
 import external from './views/external.js';
 import graph from './views/graph.js';
 import identity from './views/identity.js';
@@ -27,6 +28,7 @@ const routes = [
   [/^\/operations$/, operations], [/^\/drills\/(.+)$/, drill], [/^\/rollouts\/(.+)$/, rollout],
   [/^\/identity$/, identity], [/^\/problems$/, problems], [/^\/audit$/, audit], [/^\/ingress$/, ingress],
   [/^\/sidecars$/, coverage], [/^\/external$/, external], [/^\/maintenance$/, maintenance], [/^\/what-if$/, whatif],
+  [/^\/evacuations$/, evacuations],
 ];
 
 const connection = new Connection(update);

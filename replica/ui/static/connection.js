@@ -26,7 +26,8 @@ export async function call(name, request) {
   });
   if (!response.ok) throw new Error(await response.text());
   const {data, error} = await response.json();
-  if (error) throw new Error(error.code === 'lost' ? `The agent did not answer (${error.message}).${unsure}` : error.message);
+  if (error?.code === 'lost') throw new Error(`The agent did not answer (${error.message}).${unsure}`, {cause: 'lost'});
+  if (error) throw new Error(error.message);
   return data;
 }
 

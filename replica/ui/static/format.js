@@ -45,8 +45,9 @@ export function bytes(n) {
   return `${rate(n / 1000 ** power)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
 }
 
-// seconds reads a protobuf duration such as "1.5s".
-export const seconds = duration => parseFloat(duration ?? 0);
+// seconds reads a duration such as "1.5s" or "1h30m".
+const UNITS = {ms: 1e-3, s: 1, m: 60, h: 3600};
+export const seconds = duration => sum([...(duration ?? '').matchAll(/(-?[\d.]+)(ms|s|m|h)/g)], ([, n, unit]) => n * UNITS[unit]);
 
 export function span(total) {
   const s = Math.round(Math.abs(total));

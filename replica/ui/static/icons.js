@@ -17,6 +17,7 @@ const paths = {
   services: 'M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h.1M6 14h.1',
   graph: 'M2 8h4.5v4H2zM13.5 3H18v4h-4.5zM13.5 13H18v4h-4.5zM6.5 10c4 0 3-5 7-5M6.5 10c4 0 3 5 7 5',
   operations: circle + 'M8.3 7l4.7 3l-4.7 3z',
+  evacuations: 'M9 3H3v14h6M7.5 10H17M13.5 6.5L17 10l-3.5 3.5',
   whatif: 'M4 17v-6M10 17V3M16 17V9M2 6.5h4.5M13.5 6.5H18',
   identity: 'M10 2.5l6.5 2.3v5c0 3.8-2.7 6.5-6.5 7.7c-3.8-1.2-6.5-3.9-6.5-7.7v-5zM7.3 10l2 2l3.5-4',
   problems: 'M2 10.5h3.5L8 4l4 12l2.5-5.5H18',

@@ -15,6 +15,7 @@ const sections = [
   ['external', '/external', 'External'],
   ['coverage', '/sidecars', 'Sidecars'],
   ['whatif', '/what-if', 'What if'],
+  ['evacuations', '/evacuations', 'Evacuations'],
   ['operations', '/operations', 'Drills and rollouts'],
   ['maintenance', '/maintenance', 'Maintenance'],
   ['identity', '/identity', 'Identity'],

@@ -34,14 +34,14 @@ reach the port uses your role, so do not share it.`,
 			}
 			fmt.Fprintln(a.Out, page.URL())
 			if !config.AllowChanges {
-				a.Progress("the page is read-only; pass --allow-changes to start and stop drills and rollouts")
+				a.Progress("the page is read-only; pass --allow-changes to start and stop evacuations, drills and rollouts")
 			}
 			a.Progress("open the URL in a browser; press Ctrl-C to stop")
 			return page.Run(cmd.Context())
 		},
 	}
 	cmd.Flags().Uint16Var(&config.Port, "port", 0, "the port on 127.0.0.1 (default: a free port)")
-	cmd.Flags().BoolVar(&config.AllowChanges, "allow-changes", false, "let the page start and stop drills and rollouts, if your role allows it")
+	cmd.Flags().BoolVar(&config.AllowChanges, "allow-changes", false, "let the page start and stop evacuations, drills and rollouts, if your role allows it")
 	return cmd
 }
 

@@ -14,12 +14,13 @@ export function drillForm(page) {
   const form = page.state.drill ??= new Form(page, 'drill', {kind: 'evacuate', region: page.regions.at(-1).name, ...times, objective: '5s', close: '', abort: '503', percent: '10'});
   const {kind} = form.values;
   return form.draw(page, {
-    title: 'Plan a drill', hint: 'Planning changes nothing',
+    title: 'Plan a drill',
+    hint: ['A drill needs a vote, and returns the traffic. In an emergency, ', h('a', {href: '/evacuations'}, 'evacuate'), '.'],
     fields: [
       form.choice('Kind', 'kind', kinds), form.choice('Region', 'region', page.regions.map(r => [r.name, r.name])),
       kind === 'evacuate' && form.text('Zone', 'zone', {placeholder: 'all zones'}),
       kind !== 'isolate' && form.service('Service', 'service', kind === 'fault' ? {required: true} : {placeholder: 'all services'}),
-      kind === 'fault' && form.text('Fail with status', 'abort', {placeholder: 'no failures'}),
+      kind === 'fault' && form.text('Fail with status', 'abort', {placeholder: 'no failures', pattern: '\\d{3}|[A-Za-z_]+', title: '503, or UNAVAILABLE'}),
       kind === 'fault' && form.duration('Delay by', 'delay', {placeholder: 'no delay'}),
       kind === 'fault' && form.text('Percent of requests', 'percent', {type: 'number', min: 0, max: 100, step: 'any', required: true}),
       kind !== 'isolate' && form.duration('Ramp', 'ramp'), form.duration('Hold', 'hold'), kind !== 'isolate' && form.duration('Return', 'return'),
@@ -29,8 +30,11 @@ export function drillForm(page) {
     ],
     makePlan: async () => {
       const spec = specOf(form.values);
-      const {plan, unsafe} = await call('plan-drill', {spec: encodeJSON(spec)});
-      return {...decodeJSON(plan), spec, unsafe, forced: false};
+      const response = await call('plan-drill', {spec: encodeJSON(spec)});
+      const plan = decodeJSON(response.plan);
+      const mistyped = plan.findings?.find(f => f.code === 'no-such-scope');
+      if (mistyped) throw new Error(`${mistyped.subject}: ${mistyped.found}; ${mistyped.do}`);
+      return {...plan, spec, unsafe: response.unsafe, forced: false};
     },
     showPlan: plan => showPlan(page, form, plan),
   });
@@ -79,13 +83,7 @@ function showPlan(page, form, plan) {
   return [
     unsafe.length ? notice('bad', 'Failed: this drill is unsafe', `It concerns ${affected}.`)
       : notice(tone, title, `It affects ${affected}. ${sentence(plan.fault ?? '')}`, ...(plan.unknown ?? []).map(text => `${sentence(text)}.`)),
-    (plan.findings ?? []).map(f => notice(f.severity === 'blocks' ? 'bad' : 'warn', `${f.subject}: ${f.found}`, sentence(f.do))),
-    (plan.outsideMoves ?? []).map(m => note(`The outside traffic of ${m.service} will move. Its provider needs up to ${m.providerDelay}.`)),
-    plan.load && table(['Region', 'Traffic now', 'During the drill', '#Load'], plan.load.map(l => {
-      const share = when => h('span.share', {class: regionColour(page, l.place)}, meter(l[when] / 1e6), shares(plan.load, o => o[when] / 1e6)(l));
-      return [[regionName(page, l.place), l.drilled && h('span.soft', ' drilled')], share('before'), share('after'), l.before ? `× ${+(l.after / l.before).toFixed(2)}` : '–'];
-    })),
-    note('Assumptions: ', plan.assumptions.join('; '), '.'),
+    planDetails(page, plan, 'drill'),
     unsafe.length > 0 && checkbox('Start anyway and ignore the safety rules. This is recorded in the audit log.', 'force', plan.forced, force),
     form.startControls(page, {
       label: plan.forced ? 'Force the drill' : 'Start the drill', blocked: unsafe.length > 0 && !plan.forced, commandLine: commandOf(plan, form.values),
@@ -94,5 +92,21 @@ function showPlan(page, form, plan) {
         (plan.forced ? 'The plan is unsafe, and the safety rules will not stop the drill.' : 'The regions vote first, and abort the drill if a safety rule is violated.'),
       start: async () => '/drills/' + encodeURIComponent((await call('start-drill', {spec: encodeJSON({...spec, forced: plan.forced})})).id),
     }),
+  ];
+}
+
+// planDetails draws the plan of a drill or an evacuation.
+export function planDetails(page, plan, kind) {
+  const row = l => {
+    const share = when => h('span.share', {class: regionColour(page, l.place)},
+      meter(l[when] / 1e6), shares(plan.load, o => o[when] / 1e6)(l));
+    const place = [regionName(page, l.place), l.drilled && h('span.soft', kind === 'drill' ? ' drilled' : ' evacuated')];
+    return [place, share('before'), share('after'), l.before ? `× ${+(l.after / l.before).toFixed(2)}` : '–'];
+  };
+  return [
+    (plan.findings ?? []).map(f => notice(f.severity === 'blocks' ? 'bad' : 'warn', `${f.subject}: ${f.found}`, sentence(f.do))),
+    (plan.outsideMoves ?? []).map(m => note(`The outside traffic of ${m.service} will move. Its provider needs up to ${m.providerDelay}.`)),
+    plan.load && table(['Region', 'Traffic now', `During the ${kind}`, '#Load'], plan.load.map(row)),
+    note('Assumptions: ', plan.assumptions.join('; '), '.'),
   ];
 }

@@ -4,7 +4,8 @@
 import {h} from '../dom.js';
 import {attempt, card, changeButton, command, failure, readOnlyNote} from '../widgets.js';
 
-const drafts = {}; // the values of each form, which outlast its view and its plan
+// saveDraft keeps the values of a form, so that they outlast its view and a reload.
+export const saveDraft = (name, values) => sessionStorage.setItem(name, JSON.stringify(values));
 
 export class Form {
   plan = null;
@@ -12,12 +13,14 @@ export class Form {
 
   constructor(page, name, defaults) {
     this.update = page.update;
-    this.values = drafts[name] ??= defaults;
+    this.name = name;
+    this.values = {...defaults, ...JSON.parse(sessionStorage.getItem(name))};
   }
 
   #set(name, value) {
     if (value === this.values[name]) return;
     this.values[name] = value;
+    saveDraft(this.name, this.values);
     this.edits++;
     this.plan = this.error = null;
     this.update();
@@ -29,15 +32,15 @@ export class Form {
   }
 
   duration(label, name, props = {required: true}) {
-    return this.text(label, name, {pattern: '0|(\\d{1,6}(\\.\\d+)?(ms|s|m|h))+', title: 'A duration such as 30s, 5m or 1h', ...props});
+    return this.text(label, name, {pattern: '0|(\\d{1,5}(\\.\\d+)?(ms|s|m|h)){1,4}', title: 'A duration such as 30s, 5m or 1h', ...props});
   }
 
   service(label, name, props) {
     return this.text(label, name, {pattern: '[^\\/]+\\/[^\\/]+', title: 'NAMESPACE/NAME', placeholder: 'namespace/name', ...props});
   }
 
-  choice(label, name, options) {
-    return h('label.field', label, h('select', {name, value: this.values[name], onchange: e => this.#set(name, e.target.value)},
+  choice(label, name, options, props) {
+    return h('label.field', label, h('select', {name, ...props, value: this.values[name], onchange: e => this.#set(name, e.target.value)},
       options.map(([value, text]) => h('option', {value}, text))));
   }
 
@@ -51,7 +54,7 @@ export class Form {
         if (edits === this.edits) this.plan = plan;
       });
     };
-    return card({title, hint, key: title, controls: h('a.button.quiet', {href: '/operations'}, 'Close')},
+    return card({title, hint, key: title, controls: h('a.button.quiet', {href: location.pathname}, 'Close')},
       h('form', {onsubmit}, h('div.fields', fields), h('button', {id: 'plan', class: !this.plan && 'primary'}, this.busy ? 'Working…' : 'Show the plan')),
       h('div', {'aria-live': 'polite'}, this.plan && h('div.plan.stack', showPlan(this.plan))), failure(this));
   }

@@ -4,11 +4,12 @@ import {flowChart} from '../charts/flows.js';
 import {linkChart} from '../charts/links.js';
 import {isLarge, linkMatrix} from '../charts/matrix.js';
 import {h} from '../dom.js';
-import {count, decodeJSON, list, nameOf, percent, plural, seconds, sentence, span, sum} from '../format.js';
+import {count, decodeJSON, list, nameOf, percent, plural, sentence, sum} from '../format.js';
 import {changeList, firstReason, reasonList, regionName, regionState, stateOf} from '../health.js';
 import {icon} from '../icons.js';
 import {requestTiles} from '../signals.js';
 import {badge, card, empty, heading, meter, note, notice, select, status, tile} from '../widgets.js';
+import {evacuateButton, evacuated} from './evacuations.js';
 import {crossingRegions, flowHeader, flowTopic, flowsOf} from './flows.js';
 import {networkCards} from './networks.js';
 import {severityBadges} from './problems.js';
@@ -24,6 +25,8 @@ export default {
     charts(page),
     regionCards(page),
     networkCards(page),
+    page.overview.status.notes.length > 0 && card({title: 'Notes', id: 'notes', hint: 'These need no action'},
+      h('ul.list', page.overview.status.notes.map(text => h('li', sentence(text))))),
     card({title: 'Recent health changes'}, changeList(page, page.overview.changes, 8)),
   ],
 };
@@ -70,18 +73,11 @@ function failover(overview, region) {
   return moved.length > 0 && `Clients in ${region} are sent to ${where}.`;
 }
 
-function evacuated({region, scope}) {
-  if (!scope) return region;
-  const place = scope.cluster ? `cluster ${scope.cluster}` : [region, scope.zone].filter(Boolean).join('/');
-  const what = scope.service ? `${scope.service} in ${place}` : place;
-  return scope.movedPercent < 100 ? `${Math.round(scope.movedPercent)}% of ${what}` : what;
-}
-
 function activities({overview}) {
   const watch = href => h('a', {href}, 'Watch it');
   return [
     [...overview.status.evacuations, ...overview.status.scopedEvacuations].map(e =>
-      notice('warn', `${evacuated(e)} is evacuated for another ${span(seconds(e.remaining))}`, e.reason || 'No reason was given.')),
+      notice('warn', [evacuated(e), '. ', h('a', {href: '/evacuations'}, 'See who still calls, or end it')], e.reason || 'No reason was given.')),
     overview.status.drills.map(d => notice('busy', [`A drill is ${d.state}: ${d.kind} ${d.scope}. `, watch('/drills/' + encodeURIComponent(d.id))])),
     overview.openRollouts.map(decodeJSON).map(r => notice('busy', [`A rollout of ${nameOf(r.service)} to ${r.to.name} is ${r.state}. `, watch('/rollouts/' + encodeURIComponent(r.id))])),
     overview.maintenanceEntries > 0 && notice('info', [
@@ -139,7 +135,8 @@ function regionCard(page, region) {
   const header = {title: regionName(page, region.name), hint: roles.filter(Boolean).join(' · '), controls: badge(tone, word)};
   return card({...header, class: 'edge-' + tone, 'data-region': region.name},
     overview.status.clusters.filter(c => c.region === region.name).map(cluster => clusterRow(page, cluster)),
-    region.note ? note(sentence(region.note)) : firstReason(overview.regionHealth[region.name], 'region ' + region.name));
+    region.note ? note(sentence(region.note)) : firstReason(overview.regionHealth[region.name], 'region ' + region.name),
+    page.regions.length > 1 && !region.evacuated && h('div.toolbar.pager', evacuateButton(page, 'Evacuate…', {region: region.name})));
 }
 
 function clusterRow(page, cluster) {

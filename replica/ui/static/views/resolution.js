@@ -43,7 +43,7 @@ function priority(page, p, shareOf) {
     meter(l.shareBp / 1e4),
     h('strong.number', shareOf(l)));
   return h('li', {class: p.loadPercent === 0 && 'standby'},
-    h('span.rank', p.priority + 1),
+    h('span.rank', p.priority),
     h('div',
       h('div.spread', h('strong', sentence(p.reason)), h('span.soft', `health ${p.healthPercent}%`)),
       folded(p.localities, 5, some => some.map(locality))));

@@ -33,7 +33,9 @@ function details(page, r) {
       tile('Failed', count(r.cost.errors), r.cost.requests ? percent(r.cost.errors / r.cost.requests) + ' of them' : ''),
       tile('Cost', count(r.cost.extraErrors), 'failures above the stable version’s rate')),
     card({title: 'Steps'}, steps(page, r, ended, stepOf), facts([
-      ['Stable version', serviceLink(nameOf(r.from))], ['Shortest step', r.spec.interval], ['Requests per step', r.spec.analysis?.minRequests], ['Started by', r.actor], ['Reason', r.reason],
+      [r.state === 'finished' ? 'Previous version' : 'Stable version', serviceLink(nameOf(r.from))],
+      ['New version', serviceLink(`${r.service.namespace}/${r.spec.to}`)],
+      ['Shortest step', r.spec.interval], ['Requests per step', r.spec.analysis?.minRequests], ['Started by', r.actor], ['Reason', r.reason],
     ])),
     card({title: ended ? 'Report' : 'Evidence so far', id: ended && 'report', hint: 'The new version beside the stable one, in each step and region'}, evidence(page, r, stepOf),
       ended && command(cli`federator rollout report ${r.id} -o html --file report.html`)),

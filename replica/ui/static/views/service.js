@@ -10,6 +10,7 @@ import {callersCard} from './callers.js';
 import {endpointLoad, endpointLoadHint} from './endpointload.js';
 import {flowHeader, flowTopic, flowsOf} from './flows.js';
 import {lookupsCard} from './lookups.js';
+import {isStandby, primaryCard, primaryOf} from './primary.js';
 import {resolutionCard} from './resolution.js';
 import {accessPolicy, ruleTable, settingTable} from './rules.js';
 import {features, portName} from './services.js';
@@ -28,6 +29,7 @@ export default {
     endpointLoad: {service: page.id},
     callers: {service: page.id},
     lookups: {service: page.id},
+    primaries: {},
     ...trafficTopics(page),
   }),
   render: page => [h('a.back', {href: '/services'}, '← Services'), loaded(page.topics.service, service => details(page, service))],
@@ -47,13 +49,14 @@ function details(page, service) {
   const flows = flowsOf(page, service.flows, page.topics.flows?.data);
   const targets = page.regions.filter(r => summary.regions.some(s => s.region === r.name) || flows.some(f => f.to === r.name));
   const facts = [
-    `${count(summary.healthy)} of ${plural(summary.endpoints, 'endpoint')} healthy`,
+    `${count(summary.healthy)} of ${plural(summary.endpoints, 'endpoint')} ${primaryOf(page, page.id) ? 'taking writes' : 'healthy'}`,
     summary.inMaintenance > 0 && `${summary.inMaintenance} in maintenance`,
     summary.ports.map(portName).join(', ') || 'no ports',
   ];
   return [
     heading([page.id, badge(...stateOf(page, summary.health)), features(summary)], facts.filter(Boolean).join(' · '), controls(page)),
     serviceBanner(page, summary.health),
+    primaryCard(page),
     trafficSummary(page),
     service.endpoints.length > 0 && endpointCard(page, service),
     callersCard(page),
@@ -80,7 +83,7 @@ function endpointCard(page, service) {
 
 function endpoints(page, all) {
   const isOut = name => page.regions.find(r => r.name === name)?.reach === 'out';
-  const stateOfEndpoint = e => e.healthFrom === 'maintenance' ? 'in maintenance' : e.health;
+  const stateOfEndpoint = e => e.healthFrom === 'maintenance' ? 'in maintenance' : isStandby(page, e) ? 'takes no writes' : e.health;
   const endpoint = e => h('li', {title: `${e.id}: weight ${e.weight}, health from ${e.healthFrom}`},
     h('code', e.hostname ? `${e.hostname} ${e.address}` : e.address),
     endpointLoad(page, e),

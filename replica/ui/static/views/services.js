@@ -5,6 +5,7 @@ import {count, plural} from '../format.js';
 import {firstReason, regionColour, stateOf} from '../health.js';
 import {trafficCells} from '../signals.js';
 import {checkbox, command, empty, heading, loaded, select, serviceLink, status, table, tag} from '../widgets.js';
+import {primaryOf, primaryStatus} from './primary.js';
 
 const PAGE_SIZE = 50;
 const MAX_REGION_TAGS = 3;
@@ -28,6 +29,7 @@ export default {
       offset: (pageNumber(query) - 1) * PAGE_SIZE,
       limit: PAGE_SIZE,
     },
+    primaries: {},
   }),
   render: page => [
     heading('Services', `${plural(page.overview.status.services, 'service')}, with the traffic of all regions in the last minute`),
@@ -99,6 +101,8 @@ function sortableColumns(page) {
 
 // endpoints names the regions of a service, or only those that lack endpoints if it has many.
 function endpoints(page, s) {
+  const primary = primaryOf(page, s.name);
+  if (primary) return primaryStatus(primary);
   const named = s.regions.length > MAX_REGION_TAGS ? s.regions.filter(r => r.healthy < r.endpoints) : s.regions;
   const regionTag = r => h('span.tag', {class: r.healthy < r.endpoints && 'warn'},
     h('span.region', {class: regionColour(page, r.region)}, r.region), h('strong', `${r.healthy}/${r.endpoints}`));
