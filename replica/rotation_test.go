@@ -356,6 +356,8 @@ func TestTakeoverDemotesFormerAuthority(t *testing.T) {
 			}
 			return south.members.Authority() == "east" && south.root() == spare
 		})
+		// Each refused takeover has called south without a certificate. That is limited by address, and all replicas here have the same.
+		time.Sleep(3 * time.Second)
 		north := south.admit(t, "north", "a", noServices) // adding a region requires a working authority region
 
 		// West returns, to a federation of four regions.
