@@ -69,7 +69,7 @@ func (x *Service) openConnections(ctx context.Context, s *catalog.Service, regio
 			reason := cmp.Or(report.GetCannotClose(), report.GetBlind())
 			switch {
 			case report == nil:
-				reason = "neither federator run, federator register nor a node daemon watches it"
+				reason = "it is neither a registered machine, nor a pod with a node daemon"
 			case !report.GetClosing():
 				reason = "it has not reported in time"
 				isFinal = false
