@@ -25,19 +25,34 @@ type PrimaryRecord struct {
 	// Region is the primary, and Previous the one before it. Region is empty only during a switch that began without a primary.
 	Region   string `json:"region,omitempty"`
 	Previous string `json:"previous,omitempty"`
+	// Elected is the term in which Region became the primary.
+	Elected uint64 `json:"elected,omitempty"`
 	// To is the target of a switch that is under way. No region has got traffic since Stopped.
 	To      string    `json:"to,omitempty"`
 	Stopped time.Time `json:"stopped,omitzero"`
-	// AwaitsCommand keeps the switch from finishing while the operator's command runs.
-	AwaitsCommand bool `json:"awaitsCommand,omitempty"`
+	// Command keeps the switch from finishing, unless it is empty.
+	Command CommandState `json:"command,omitempty"`
 	// Rehearsed is when a planned switch last finished.
 	Rehearsed time.Time `json:"rehearsed,omitzero"`
 }
 
-// StandbyRecord is a region's statement that it took no writes while the primary of a term did.
+// CommandState is that of the operator's command during a switch.
+type CommandState string
+
+// The states of a command that has not succeeded.
+const (
+	CommandRuns   CommandState = "running"
+	CommandFailed CommandState = "failed"
+)
+
+// StandbyRecord is a region's statement that it had a server which took no writes, while a primary did.
 type StandbyRecord struct {
-	Term uint64 `json:"term"`
+	Of      string `json:"of,omitempty"`
+	Elected uint64 `json:"elected,omitempty"`
 }
+
+// Standby returns what a standby of this primary records.
+func (r *PrimaryRecord) Standby() StandbyRecord { return StandbyRecord{r.Region, r.Elected} }
 
 // StandbyKey returns the key of a region's [StandbyRecord].
 func StandbyKey(region string, service ServiceName) ObjectKey {
@@ -50,7 +65,7 @@ type Primary struct {
 	// Version and Actor are those of the record.
 	Version ObjectVersion
 	Actor   string
-	// Standbys are the regions with a [StandbyRecord] for this term, in order.
+	// Standbys are the regions with a [StandbyRecord] for this primary, in order.
 	Standbys []string
 	// Unconfirmed is true if the primary is the replica's own region, and may have been replaced while that was down.
 	Unconfirmed bool
@@ -211,7 +226,8 @@ func (m *composer) readPrimary(name ServiceName) *Primary {
 	for _, region := range m.cond.Regions() {
 		var standby StandbyRecord
 		o := m.objects.find(StandbyKey(region, name))
-		if o != nil && o.Version.Region == region && json.Unmarshal(o.Spec, &standby) == nil && standby.Term == p.Term() {
+		isOwn := o != nil && o.Version.Region == region && json.Unmarshal(o.Spec, &standby) == nil
+		if isOwn && standby.Of != "" && standby == p.Standby() {
 			p.Standbys = append(p.Standbys, region)
 		}
 	}

@@ -323,7 +323,9 @@ func (e *explainer) outcome() {
 func (e *explainer) noEndpoints() {
 	unreachable := func(o Omission) bool { return o.Cause == NoPath || o.Cause == OtherNetwork }
 	policy, _ := e.conditions().Policy(e.res.Service)
-	switch {
+	switch s := e.res.in.Service; {
+	case e.res.Empty() && s != nil && s.Primary != nil:
+		e.addStep(StepOutcome, "", "no endpoint gets traffic: the service has no working primary now; see its state with: federator promote")
 	case len(e.res.Priorities) == 0 && len(e.res.Omitted) == 0:
 		e.addStep(StepOutcome, "", "no endpoint gets traffic: no cluster exports endpoints of %s", e.res.Service)
 	case len(e.res.Priorities) == 0 && slices.ContainsFunc(e.res.Omitted, unreachable):

@@ -123,7 +123,15 @@ func (r *Replica) primaries(store *objectapi.Store) *primary.Service {
 		}
 		return regions
 	}
-	return &primary.Service{Store: store, Exchange: r.exchange, Arrivals: r.arrivals, Synced: synced, IsCurrent: r.region.IsCurrent, Log: r.log}
+	return &primary.Service{
+		Store:     store,
+		Exchange:  r.exchange,
+		Arrivals:  r.arrivals,
+		Synced:    synced,
+		IsCurrent: r.region.IsCurrent,
+		Probe:     r.leases.Probe,
+		Log:       r.log,
+	}
 }
 
 // egressGrants builds the publisher of what the egress gateways let this cluster's workloads call.

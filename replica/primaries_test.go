@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/api/primarypb"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/peering/rpc"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/requests"
 	"github.com/federator/federator/test/support/suite"
@@ -29,13 +30,16 @@ var dbService = catalog.ServiceName{Namespace: "shop", Name: "db"}
 type simDatabase struct {
 	*simFederation
 	takesWrites map[string]*atomic.Bool // by region
+	servers     map[string]*http.Server
 }
 
 func simulateDatabase(t *testing.T, replicas []int, scenario func(*simDatabase)) {
 	simulate(t, replicas, func(f *simFederation) {
-		db := &simDatabase{simFederation: f, takesWrites: map[string]*atomic.Bool{}}
+		db := &simDatabase{simFederation: f, takesWrites: map[string]*atomic.Bool{}, servers: map[string]*http.Server{}}
 		for _, region := range f.regions {
+			db.takesWrites[region.name] = new(atomic.Bool)
 			db.startServer(region)
+			db.list(region)
 		}
 		db.takesWrites["r1"].Store(true)
 		f.wait(5 * time.Second)
@@ -43,15 +47,14 @@ func simulateDatabase(t *testing.T, replicas []int, scenario func(*simDatabase))
 		defer cancel()
 		must.Get(f.node(1, 1).objects().Apply(ctx, requests.Policy(dbService.String(), `{"singleWriter": true}`)))
 		db.require("r1", f.node(1, 1))
-		f.wait(20 * time.Second)
+		f.wait(25 * time.Second)
 		scenario(db)
 		db.end()
 	})
 }
 
 func (db *simDatabase) startServer(region *simRegion) {
-	takesWrites, address := new(atomic.Bool), region.address(230)
-	db.takesWrites[region.name] = takesWrites
+	takesWrites, address := db.takesWrites[region.name], region.address(230)
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if !takesWrites.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -60,6 +63,11 @@ func (db *simDatabase) startServer(region *simRegion) {
 	listener := must.Get(db.t.network.Host(address).Listen("tcp", address.String()+":80"))
 	go func() { _ = server.Serve(listener) }()
 	db.t.Cleanup(func() { _ = server.Close() })
+	db.servers[region.name] = server
+}
+
+func (db *simDatabase) list(region *simRegion) {
+	address := region.address(230)
 	ctx, cancel := commandContext()
 	defer cancel()
 	const document = "services: [{name: %s, ports: [{port: 80}], check: {http: {path: /}, interval: 500ms}, endpoints: [{address: %s}]}]"
@@ -175,10 +183,43 @@ func TestPrimary(t *testing.T) {
 	})
 	run("a standby that was promoted beside the primary does not succeed", []int{1, 1}, func(db *simDatabase) {
 		db.set("r2", true)
-		db.keep(20*time.Second, "r1")
+		db.keep(25*time.Second, "r1")
 		db.set("r1", false)
 		db.wait(2 * time.Second)
 		db.keep(20*time.Second, "")
+	})
+	run("a stopped old primary is no standby", []int{1, 1}, func(db *simDatabase) {
+		must.Get(db.promote(db.node(1, 1), &primarypb.PromoteRequest{To: "r2"}))
+		must.OK(db.t, db.servers["r1"].Close())
+		db.set("r2", true)
+		db.wait(90 * time.Second)
+		db.require("r2")
+		db.requireProblems(db.node(2, 1), "no-standby")
+		if _, err := db.promote(db.node(2, 1), &primarypb.PromoteRequest{To: "r1"}); err == nil {
+			db.t.Error("the traffic was stopped for a server that does not run")
+		}
+		db.set("r2", false)
+		db.startServer(db.regions[0])
+		db.wait(2 * time.Second)
+		db.keep(30*time.Second, "")
+	})
+	run("a policy that would stop the traffic is refused", []int{1, 1}, func(db *simDatabase) {
+		apply := func(spec string) error {
+			ctx, cancel := commandContext()
+			defer cancel()
+			_, err := db.node(1, 1).objects().Apply(ctx, requests.Policy(dbService.String(), spec))
+			return err
+		}
+		must.OK(db.t, apply("{}"))
+		db.set("r1", false)
+		db.set("r2", true)
+		db.wait(3 * time.Second)
+		if err := apply(`{"singleWriter": true}`); rpc.Reason(err) != "NEEDS_FORCE" {
+			db.t.Errorf("with an outdated record, got %v", err)
+		}
+		db.set("r1", true)
+		db.wait(3 * time.Second)
+		must.OK(db.t, apply(`{"singleWriter": true}`))
 	})
 	run("a region that restarts alone waits for an operator", []int{3, 1}, func(db *simDatabase) {
 		db.split(allPackets, 2)
@@ -201,16 +242,23 @@ func TestPrimary(t *testing.T) {
 		}
 	})
 	run("a switch is undone, and another is finished in a third region", []int{1, 1, 1}, func(db *simDatabase) {
-		must.Get(db.promote(db.node(3, 1), &primarypb.PromoteRequest{To: "r2", RunsCommand: true}))
+		must.Get(db.promote(db.node(3, 1), &primarypb.PromoteRequest{To: "r2", Command: "running"}))
 		db.keep(5*time.Second, "")
-		must.Get(db.promote(db.node(2, 1), &primarypb.PromoteRequest{Undo: true}))
+		for _, r := range []*primarypb.PromoteRequest{{Undo: true}, {To: "r2", Command: "running"}} {
+			if _, err := db.promote(db.node(2, 1), r); err == nil {
+				db.t.Errorf("%v was accepted while another operator's command runs", r)
+			}
+		}
+		must.Get(db.promote(db.node(2, 1), &primarypb.PromoteRequest{Undo: true, Force: true}))
 		db.wait(time.Second)
 		db.require("r1")
 
-		must.Get(db.promote(db.node(1, 1), &primarypb.PromoteRequest{To: "r2", RunsCommand: true}))
+		begun := must.Get(db.promote(db.node(1, 1), &primarypb.PromoteRequest{To: "r2", Command: "running"}))
 		db.set("r1", false)
 		db.set("r2", true)
-		db.keep(5*time.Second, "") // the command has not ended
+		db.keep(5*time.Second, "")
+		must.Get(db.promote(db.node(1, 1), &primarypb.PromoteRequest{To: "r2", Command: "failed", Term: begun.GetTerm()}))
+		db.keep(5*time.Second, "")
 		if _, err := db.promote(db.node(3, 1), &primarypb.PromoteRequest{Undo: true}); err == nil {
 			db.t.Error("a switch was undone although its target takes writes")
 		}
@@ -227,7 +275,7 @@ func TestPrimary(t *testing.T) {
 				db.t.Errorf("%s apart, %d commands would run", delay, runs)
 			}
 			db.wait(time.Second)
-			must.Get(db.promote(db.node(1, 1), &primarypb.PromoteRequest{Undo: true}))
+			must.Get(db.promote(db.node(1, 1), &primarypb.PromoteRequest{Undo: true, Force: true}))
 			db.wait(time.Second)
 		}
 	})
@@ -239,7 +287,7 @@ func (db *simDatabase) promoteTwice(first, second *simNode, delay time.Duration)
 	var operators sync.WaitGroup
 	for _, n := range []*simNode{first, second} {
 		operators.Go(func() {
-			if p, err := db.promote(n, &primarypb.PromoteRequest{To: n.home.name, RunsCommand: true}); err == nil && p.GetSwitchingTo() != "" {
+			if p, err := db.promote(n, &primarypb.PromoteRequest{To: n.home.name, Command: "running"}); err == nil && p.GetSwitchingTo() != "" {
 				runs.Add(1)
 			}
 		})

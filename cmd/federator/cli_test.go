@@ -128,6 +128,7 @@ func TestExitCodes(t *testing.T) {
 		{command: "endpoints a/b", socket: unhealthy, code: exitFailed, want: "federator: no service a/b; see federator services\n"},
 		// The fake agent does not implement this call.
 		{command: "token revoke 1", socket: unhealthy, code: exitFailed, want: "runs another version"},
+		{command: "promote shop/db -- ./switch", socket: unhealthy, code: exitUsage, want: "--to is missing"},
 		{command: "bogus", socket: unhealthy, code: exitUsage, want: `unknown command "bogus"`},
 		{command: "token bogus", socket: unhealthy, code: exitUsage, want: `unknown command "bogus"`},
 		{

@@ -262,7 +262,7 @@ func (ev *evaluator) closedGates() []Finding {
 // brokenRules finds services whose rules the drill would break.
 func (ev *evaluator) brokenRules() []Finding {
 	advice := map[string]string{
-		NeedsPromotion:    "rehearse that separately: federator promote NAMESPACE/NAME --to REGION -- COMMAND",
+		NeedsPromotion:    "switch its primary separately; see: federator promote --help",
 		NowhereElse:       "run it in another region too, or drill single services with --service",
 		NothingLeft:       "fix the unhealthy endpoints outside the scope, run it in another region too, or drill single services with --service",
 		UnderMinRegions:   "run it in another region too, or change the safety rules in its policy",

@@ -179,7 +179,7 @@ func (l Limit) Clause() string {
 	case Unanswered:
 		return "no call succeeded while the traffic was away"
 	case Stays:
-		return "the traffic cannot leave, because too few endpoints run elsewhere; add some, or drill the other services with --service"
+		return "the traffic cannot leave, because too few endpoints elsewhere may take it; add some, or drill the other services with --service"
 	case KeptName:
 		return "the calls to the Service's own name in cluster " + names + " were not moved, because that name leaves only pods that are not ready"
 	case KeyRemoved:

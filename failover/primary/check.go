@@ -3,7 +3,6 @@ package primary
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +16,7 @@ const guide = "../failover/primary.md"
 var (
 	codeTwoPrimaries = problem.Failover.Declare("two-primaries", problem.Error, "Several regions take writes", problem.See(guide))
 	codeNoPrimary    = problem.Failover.Declare("no-primary", problem.Error, "Service with one writer gets no traffic",
-		problem.See(guide), problem.Has(problem.HurtsAsError), problem.Follows(problem.LostEndpoints))
+		problem.See(guide), problem.Has(problem.HurtsAsError))
 	codeNoStandby = problem.Failover.Declare("no-standby", problem.Warning, "Service with one writer has no standby",
 		problem.See(guide), problem.ShowsAfter(4*steadyFor))
 )
@@ -51,12 +50,12 @@ func examine(s *catalog.Service, c *catalog.Conditions) (out []feature.Problem) 
 	}
 	stopped := feature.Problem{Code: codeNoPrimary, Expected: "one region gets the traffic"}
 	switch state := stateOf(s, c); {
-	case state == Serving && p.Term() > 0 && len(standbysOf(s, c)) == 0 && len(writers) == 1:
+	case state == Serving && p.Term() > 0 && len(p.Standbys) == 0 && len(writers) == 1:
 		return []feature.Problem{{
 			Code:     codeNoStandby,
-			Expected: "another region has a server that runs, and takes no writes",
+			Expected: "another region has a server that accepts connections, and takes no writes",
 			Found:    "none has been seen beside the primary in " + p.Region,
-			Action:   look + "start the standby, and register or export it with the same name and check",
+			Action:   look + "start the standby, register or export it with the same name and check, and let its region's replicas connect to it",
 			Since:    time.Unix(0, p.Version.HLC),
 		}}
 	case state == Serving, state == Undecided && len(writers) > 1:
@@ -83,11 +82,4 @@ func inRegion(region string) string {
 		return ""
 	}
 	return " in the primary region " + region
-}
-
-// standbysOf returns the recorded standbys that still have a server.
-func standbysOf(s *catalog.Service, c *catalog.Conditions) []string {
-	return slices.DeleteFunc(slices.Clone(s.Primary.Standbys), func(region string) bool {
-		return c.Reach[region] == catalog.Out || !hasServerIn(s, region)
-	})
 }

@@ -8,6 +8,6 @@
 //
 // A region names only itself, because it alone has its servers' checks at first hand. A server that passes its check may be a promoted
 // standby, or an old primary that has come back with old data, and the check cannot tell them apart. So a region succeeds the primary
-// by itself only if it has been a standby in the current term: it had a server that took no writes while the primary did. Every other
-// change needs an operator.
+// by itself only if it has been its standby: it had a running server that took no writes while the primary did. Every other change needs
+// an operator.
 package primary

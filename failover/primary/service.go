@@ -19,6 +19,7 @@ import (
 	"github.com/federator/federator/internal/api/primarypb"
 	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/peering/exchange"
+	"github.com/federator/federator/source/probe"
 	"github.com/federator/federator/telemetry/arrivals"
 )
 
@@ -31,6 +32,7 @@ type Service struct {
 	// Synced returns the other regions whose present data the replica has, and IsCurrent reports whether it has that of its own.
 	Synced    func() []string
 	IsCurrent func() bool
+	Probe     func(context.Context, probe.Target) error
 	Log       *slog.Logger
 
 	// own writes in the name of the replica.
@@ -86,7 +88,7 @@ func (x *Service) describe(s *catalog.Service) *primarypb.Primary {
 		State:       stateOf(s, c),
 		SwitchingTo: p.To,
 		Passing:     s.Writers(c),
-		Standbys:    standbysOf(s, c),
+		Standbys:    p.Standbys,
 		WrittenIn:   p.Version.Region,
 		Actor:       p.Actor,
 		Rehearsed:   feature.Timestamp(p.Rehearsed),
@@ -124,7 +126,7 @@ func (x *Service) Promote(ctx context.Context, r *primarypb.PromoteRequest) (*pr
 	if wish.to == x.Self.Region {
 		x.Catalog.Confirm(catalog.Confirmation{Services: []catalog.ServiceName{s.Name}})
 	}
-	if record != nil && record.To != "" && (s.Primary.To == "" || wish.runsCommand) {
+	if record != nil && record.To != "" && (s.Primary.To == "" || wish.command == catalog.CommandRuns) {
 		if err := x.awaitStop(ctx, s, *record, version, wish.force, out); err != nil {
 			return nil, err
 		}
@@ -137,12 +139,14 @@ func (x *Service) Promote(ctx context.Context, r *primarypb.PromoteRequest) (*pr
 }
 
 func (x *Service) promotionOf(r *primarypb.PromoteRequest, p *catalog.Primary) (promotion, error) {
-	wish := promotion{to: r.GetTo(), runsCommand: r.GetRunsCommand(), force: r.GetForce()}
+	wish := promotion{to: r.GetTo(), command: catalog.CommandState(r.GetCommand()), ownsSwitch: r.GetTerm() != 0, force: r.GetForce()}
 	if r.GetUndo() {
 		wish.to = p.Region
 	}
 	switch regions := x.Known.Regions(); {
-	case r.GetTerm() != 0 && r.GetTerm() != p.Term():
+	case !slices.Contains([]catalog.CommandState{"", catalog.CommandRuns, catalog.CommandFailed}, wish.command):
+		return wish, apierror.Invalid("command: expected running, failed or nothing")
+	case wish.ownsSwitch && r.GetTerm() != p.Term():
 		return wish, errReplaced(r.GetService())
 	case r.GetUndo() && p.To == "":
 		return wish, apierror.Unmet("NO_SWITCH", "no switch of %s is under way; to switch back, name the region with --to", r.GetService())

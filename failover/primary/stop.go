@@ -33,15 +33,16 @@ func (x *Service) awaitStop(ctx context.Context, s *catalog.Service, record cata
 		isOwn := reply.Answer.GetTerm() == own.Generation && reply.Answer.GetWrittenIn() == own.Region
 		isOldRegion := reply.Region == record.Region && (reply.IsRegion() || !errors.Is(reply.Err, exchange.ErrUnreachable))
 		switch {
-		case reply.Err == nil && !isOwn && record.AwaitsCommand:
+		case reply.Err == nil && !isOwn && record.Command != "":
 			return errReplaced(s.Name.String())
-		case reply.Err != nil && isOldRegion && record.AwaitsCommand && !force:
+		case reply.Err != nil && isOldRegion && record.Command != "" && !force:
+			x.failCommand(ctx, s.Name, own)
 			return apierror.Unmet("NOT_STOPPED", "%s has not confirmed that it has stopped the traffic: %v", reply.Source, reply.Err)
 		case reply.Err != nil:
 			out.Notes = append(out.Notes, fmt.Sprintf("%s has not confirmed that it has stopped the traffic: %v", reply.Source, reply.Err))
 		}
 	}
-	if record.Region == "" || record.Region == record.To || x.Catalog.Conditions().Reach[record.Region] != catalog.Reachable {
+	if record.Region == "" || x.Catalog.Conditions().Reach[record.Region] != catalog.Reachable {
 		return nil
 	}
 	wait.For(ctx, lease.EvictFor)
@@ -53,6 +54,15 @@ func (x *Service) awaitStop(ctx context.Context, s *catalog.Service, record cata
 			out.ClosedConnections = len(open) == 0
 			return nil
 		}
+	}
+}
+
+// failCommand records that the command of a switch will not run. If that fails, the next operator needs --force.
+func (x *Service) failCommand(ctx context.Context, name catalog.ServiceName, own catalog.ObjectVersion) {
+	if s, err := x.find(name.String()); err == nil && s.Primary.Version == own {
+		record := s.Primary.PrimaryRecord
+		record.Command = catalog.CommandFailed
+		_, _ = write(ctx, x.Store, s, record)
 	}
 }
 

@@ -121,7 +121,7 @@ func footprintOf(s *catalog.Service, c *catalog.Conditions, lost Outage) (f foot
 			if isTouched && lost.covers(b.Region, b.Set.Cluster, b.Set.Endpoints[j].Zone) {
 				f.inside = f.inside || available
 				f.working = f.working || works
-				f.failed = f.failed || !works
+				f.failed = f.failed || !works && b.Role != catalog.NotPrimary
 				continue
 			}
 			f.outside = true

@@ -129,7 +129,7 @@ func replacedWrites(s *state.State, since time.Time) (replaced []replacedWrite) 
 				continue
 			}
 			same := old.Object.Deleted == current.Deleted && bytes.Equal(old.Object.Spec, current.Spec)
-			if !same && old.Object.IsFromOperator() {
+			if !same && old.Object.IsFromOperator() && current.Kind != catalog.KindPrimary { // a higher term is meant to replace a lower one
 				replaced = append(replaced, r)
 			}
 		}

@@ -13,8 +13,8 @@ import (
 // evictEvery is the time between two lists while an endpoint evicts its callers.
 const evictEvery = 100 * time.Millisecond
 
-var errNoReplication = errors.New("none comes from a server of the new primary, so any may be its replication; " +
-	"add the address from which that connects to the policy's ignoreCallers")
+var errNoReplication = errors.New("none comes from the standby, which either does not replicate from here, or connects from another address; " +
+	"add that to the policy's ignoreCallers")
 
 // evict closes the callers' connections to the server of a single-writer service that is not the primary, even during a call. It reports
 // whether it must be called again soon.

@@ -101,7 +101,7 @@ func (o *Orders) evict(order *lease.Order, s *catalog.Service) {
 	switch p := s.Primary; {
 	case s.Deposes(o.self.Region, o.cond):
 		order.Evict = lease.EvictDeposed
-	case p != nil && p.Region == o.self.Region && p.To != "" && p.To != p.Region:
+	case p != nil && p.Region == o.self.Region && p.To != "":
 		order.Evict = lease.EvictForSwitch
 		for _, b := range s.Backends {
 			for e := range b.WithWithheld() {

@@ -31,6 +31,9 @@ func applyPolicy(ctx context.Context, s *objectapi.Store, c *objectapi.Change, p
 		}
 		c.Warnings = append(c.Warnings, found)
 	}
+	if why := stopsTraffic(s, c.Name, p); why != "" && !r.GetForce() {
+		return apierror.Unmet("NEEDS_FORCE", "%s would get no traffic, because %s; or pass --force, and choose one with federator promote", c.Name, why)
+	}
 	isCutOff := func(s *catalog.Service, p catalog.Policy) bool { return policycheck.ExcludedRegions(s, p) != nil }
 	// Whoever writes failoverRegions wants its effect. Whoever inherits it, as when a file of release 0.7 is applied again, may not know.
 	switch cutOff := newlyAffected(s.Catalog, c.Name, p, isCutOff); {
@@ -42,6 +45,29 @@ func applyPolicy(ctx context.Context, s *objectapi.Store, c *objectapi.Change, p
 		c.Warnings = append(c.Warnings, "no region in failoverRegions runs "+brief.List(cutOff, 5)+", so clients get no endpoint from now on")
 	}
 	return objectapi.WriteIfChanged(ctx, s, c.Key(), p)
+}
+
+// stopsTraffic says why a service that works would have no primary once a policy declares one writer, or returns "".
+func stopsTraffic(store *objectapi.Store, name string, p catalog.Policy) string {
+	service, _ := catalog.ParseServiceName(name) // the default policy cannot declare that
+	s := store.Catalog.Service(service)
+	if !p.SingleWriter || s == nil || s.Primary != nil {
+		return ""
+	}
+	writers := s.Writers(store.Catalog.Conditions())
+	var earlier catalog.PrimaryRecord
+	if o := store.Find(catalog.KindPrimary, name); o != nil {
+		_ = json.Unmarshal(o.Spec, &earlier)
+	}
+	switch {
+	case len(writers) == 0, earlier.To == "" && slices.Contains(writers, earlier.Region):
+		return ""
+	case earlier.Region != "":
+		return "its last recorded primary is " + earlier.Region + "; switch the database back"
+	case len(writers) > 1:
+		return "its check passes in " + strings.Join(writers, " and ") + "; let it pass only on the server that takes writes"
+	}
+	return ""
 }
 
 // failsOpen reports whether the kept name of a service can lead to pods that the policy forbids.

@@ -24,7 +24,7 @@ func (h *History) Examine(facts *feature.Facts) (out []feature.Problem) {
 	texts := map[catalog.ServiceName][]string{}
 	since := map[catalog.ServiceName]time.Time{}
 	for key, o := range h.outages {
-		if !facts.Now.Before(o.flapsUntil) {
+		if !facts.Now.Before(o.flapsUntil) || wasSwitchedSince(facts, key.Service, o.since) {
 			continue
 		}
 		what := "become unhealthy or crashed"
@@ -50,4 +50,11 @@ func (h *History) Examine(facts *feature.Facts) (out []feature.Problem) {
 		})
 	}
 	return out
+}
+
+// wasSwitchedSince reports whether an operator has switched the primary of a service, which makes its servers fail their checks in turn.
+func wasSwitchedSince(facts *feature.Facts, name catalog.ServiceName, since time.Time) bool {
+	return slices.ContainsFunc(facts.Services, func(s *catalog.Service) bool {
+		return s.Name == name && s.Primary != nil && s.Primary.Rehearsed.After(since)
+	})
 }

@@ -258,10 +258,10 @@ type PromoteRequest struct {
 	// The region that should become the primary. With undo it is empty.
 	To   string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	Undo bool   `protobuf:"varint,3,opt,name=undo,proto3" json:"undo,omitempty"`
-	// Keeps the traffic stopped until the next call, because the operator's command runs first.
-	RunsCommand bool `protobuf:"varint,4,opt,name=runs_command,json=runsCommand,proto3" json:"runs_command,omitempty"`
-	Force       bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
-	// If it is not zero, the call fails unless the record still has this term.
+	// "running" or "failed" keep the traffic stopped until the next call, because of the operator's command.
+	Command string `protobuf:"bytes,4,opt,name=command,proto3" json:"command,omitempty"`
+	Force   bool   `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
+	// The term of the caller's own switch, or zero. The call fails if the record has another by now.
 	Term          uint64 `protobuf:"varint,6,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -318,11 +318,11 @@ func (x *PromoteRequest) GetUndo() bool {
 	return false
 }
 
-func (x *PromoteRequest) GetRunsCommand() bool {
+func (x *PromoteRequest) GetCommand() string {
 	if x != nil {
-		return x.RunsCommand
+		return x.Command
 	}
-	return false
+	return ""
 }
 
 func (x *PromoteRequest) GetForce() bool {
@@ -590,12 +590,12 @@ const file_federator_primary_v1_primary_proto_rawDesc = "" +
 	"\trehearsed\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\trehearsed\x12\x1a\n" +
 	"\bstandbys\x18\v \x03(\tR\bstandbys\x123\n" +
-	"\astopped\x18\f \x01(\v2\x19.google.protobuf.DurationR\astopped\"\x9b\x01\n" +
+	"\astopped\x18\f \x01(\v2\x19.google.protobuf.DurationR\astopped\"\x92\x01\n" +
 	"\x0ePromoteRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x12\n" +
-	"\x04undo\x18\x03 \x01(\bR\x04undo\x12!\n" +
-	"\fruns_command\x18\x04 \x01(\bR\vrunsCommand\x12\x14\n" +
+	"\x04undo\x18\x03 \x01(\bR\x04undo\x12\x18\n" +
+	"\acommand\x18\x04 \x01(\tR\acommand\x12\x14\n" +
 	"\x05force\x18\x05 \x01(\bR\x05force\x12\x12\n" +
 	"\x04term\x18\x06 \x01(\x04R\x04term\"\xf9\x01\n" +
 	"\x0fPromoteResponse\x127\n" +

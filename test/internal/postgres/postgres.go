@@ -5,6 +5,7 @@ package postgres
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -139,9 +140,19 @@ func (s Site) Play(rounds int) {
 		s.switchTo(East, West, `lsn=$(`+quote(s.Shell(West, `psql -Atc 'select pg_current_wal_lsn()'`))+`)
 			until `+quote(s.Shell(East, `psql -Atc 'select pg_last_wal_replay_lsn()'`))+` | grep -qx $lsn; do sleep 0.05; done
 			`+quote(s.Shell(East, "pg_ctl -sw promote")))
-		s.switchTo(West, East, quote(s.Shell(East, "pg_ctl -sw stop -m fast"))+" && "+quote(s.Shell(West, "pg_ctl -sw promote")))
+		s.switchTo(West, East, s.guideScript(East, West))
 	}
 	s.lose()
+}
+
+// guideScript returns the script of the manual, with the site's own way to the servers in place of SSH.
+func (s Site) guideScript(from, to string) (script string) {
+	for function, region := range map[string]string{"old": from, "new": to} {
+		script += function + "() { " + quote(s.Shell(region, `eval "$0"`)) + `"$1"; }` + "\n"
+	}
+	_, steps, _ := strings.Cut(string(must.Get(os.ReadFile("../../docs/failover/primary.md"))), `db.$FEDERATOR_TO" "$1"; }`)
+	steps, _, _ = strings.Cut(steps, "```")
+	return script + steps
 }
 
 func quote(argv []string) (line string) {

@@ -14,11 +14,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
 	"github.com/federator/federator/failover/primary"
 	"github.com/federator/federator/internal/api/primarypb"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/peering/rpc"
 )
 
 func (a *app) promoteCmd() *cobra.Command {
@@ -91,7 +93,7 @@ type switchover struct {
 }
 
 func (s *switchover) readArgs(cmd *cobra.Command, args []string) error {
-	if at := cmd.ArgsLenAtDash(); at >= 0 {
+	if at := cmd.ArgsLenAtDash(); 0 <= at && at <= len(args) {
 		s.command = args[at:]
 		args = args[:at]
 		if len(s.command) == 0 {
@@ -101,6 +103,8 @@ func (s *switchover) readArgs(cmd *cobra.Command, args []string) error {
 	switch changes := s.request.To != "" || s.request.Undo; {
 	case len(args) > 1:
 		return fmt.Errorf("expected one service, found %d arguments; put -- before the command", len(args))
+	case s.request.Undo && len(s.command) > 0:
+		return errors.New("--undo runs no command")
 	case changes && len(args) == 0:
 		return errors.New("SERVICE is missing")
 	case !changes && (len(s.command) > 0 || s.request.Force):
@@ -122,17 +126,19 @@ func (s *switchover) run(ctx context.Context) error {
 	if before.GetState() == primary.Switching {
 		s.Progress(fmt.Sprintf("a switch to %s has stopped the traffic for %s", before.GetSwitchingTo(), output.Rounded(before.GetStopped())))
 	}
-	s.request.RunsCommand = len(s.command) > 0
+	if len(s.command) > 0 {
+		s.request.Command = string(catalog.CommandRuns)
+	}
 	result, err := s.promote(ctx)
 	if err == nil {
-		err = s.finish(ctx, result)
+		err = s.finish(ctx, result, before.GetSwitchingTo() == "")
 	}
 	if err != nil {
 		return s.withAdvice(ctx, err)
 	}
 	now := result.GetPrimary()
 	if now.GetState() != primary.Serving {
-		return fmt.Errorf("%s is the primary of %s, but its state is %s; see federator check", now.GetRegion(), now.GetService(), now.GetState())
+		return fmt.Errorf("%s is the primary of %s, but no server there passes its check; start it", now.GetRegion(), now.GetService())
 	}
 	line := fmt.Sprintf("%s is the primary of %s, in term %d", now.GetRegion(), now.GetService(), now.GetTerm())
 	if !s.stopped.IsZero() {
@@ -144,18 +150,20 @@ func (s *switchover) run(ctx context.Context) error {
 	} else if len(s.command) > 0 {
 		line += "; the command was not run, because it was the primary already"
 	}
+	if old := before.GetRegion(); old != "" && old != now.GetRegion() {
+		line += fmt.Sprintf("\nnext: make the server in %s a standby of the new primary", old)
+	}
 	return s.Print(result, output.Line("%s", line))
 }
 
-// finish runs the command, and waits for the end of the switch. It updates the result.
-func (s *switchover) finish(ctx context.Context, result *primarypb.PromoteResponse) error {
+// finish runs the command, and waits for the end of the switch. It updates the result. isNew is false if the switch was resumed.
+func (s *switchover) finish(ctx context.Context, result *primarypb.PromoteResponse, isNew bool) error {
 	from, to := result.GetPrimary().GetRegion(), result.GetPrimary().GetSwitchingTo()
 	if to == "" {
 		return nil
 	}
-	s.request.To = to
-	s.request.Undo = false
-	s.request.RunsCommand = false
+	s.request.Command = ""
+	s.request.Term = result.GetPrimary().GetTerm()
 	if result.GetClosedConnections() {
 		s.Progress("stopped the traffic, and closed the connections to " + from)
 	} else {
@@ -166,11 +174,16 @@ func (s *switchover) finish(ctx context.Context, result *primarypb.PromoteRespon
 	}
 	if len(s.command) > 0 {
 		began := time.Now()
-		if err := s.runCommand(from, to); err != nil {
-			return err
+		if hasRun, err := s.runCommand(from, to); err != nil {
+			if !hasRun && isNew && from != "" {
+				s.request.Undo = true
+			} else {
+				s.request.Command = string(catalog.CommandFailed)
+			}
+			_, _ = s.promote(context.WithoutCancel(ctx)) // without this, the next operator needs --force
+			return fmt.Errorf("the command has failed: %v", err)
 		}
 		result.Command = durationpb.New(time.Since(began))
-		s.request.Term = result.GetPrimary().GetTerm()
 		next, err := s.promote(ctx)
 		if err != nil {
 			return err
@@ -196,23 +209,23 @@ func (s *switchover) finish(ctx context.Context, result *primarypb.PromoteRespon
 	return nil
 }
 
-// runCommand leaves signals to the command, because one that is killed halfway could leave the database in any state.
-func (s *switchover) runCommand(from, to string) error {
+// runCommand leaves signals to the command, because one that is killed halfway could leave the database in any state. The command gets
+// the process's own files, because a server that it starts would keep a pipe open.
+func (s *switchover) runCommand(from, to string) (hasRun bool, err error) {
 	command := exec.Command(s.command[0], s.command[1:]...)
 	command.Env = append(os.Environ(), "FEDERATOR_FROM="+from, "FEDERATOR_TO="+to)
-	command.Stdin = s.In
-	command.Stdout = s.Err // the standard output has only the result
-	command.Stderr = s.Err
-	if err := command.Run(); err != nil {
-		return fmt.Errorf("the command has failed: %v", err)
-	}
-	return nil
+	command.Stdin = os.Stdin
+	command.Stdout = os.Stderr // the standard output has only the result
+	command.Stderr = os.Stderr
+	err = command.Run()
+	return command.Process != nil, err
 }
 
 // withAdvice adds how to go on to an error, if the switch that was asked for may be unfinished.
 func (s *switchover) withAdvice(ctx context.Context, err error) error {
 	now, lookErr := s.look(context.WithoutCancel(ctx))
-	if lookErr == nil && (now.GetSwitchingTo() == "" || now.GetSwitchingTo() != s.request.To) || lookErr != nil && s.stopped.IsZero() {
+	isOwn := s.request.Term != 0 || rpc.Reason(err) == "NOT_STOPPED"
+	if !isOwn || lookErr == nil && now.GetSwitchingTo() != s.request.To {
 		return err
 	}
 	s.Progress(fmt.Sprintf("the traffic stays stopped; check which database takes writes, and then run one of:\n"+
