@@ -73,9 +73,13 @@ func (r *Report) settings() g.Node {
 	if r.Objective != 0 {
 		objective = r.ObjectiveWords()
 	}
+	calls := r.describeCalls()
+	if !r.Final {
+		calls = "not all regions have judged them yet"
+	}
 	return reportpage.Facts("Drill settings", [][2]string{
 		{"Drill", r.ID}, {"Shape", describeShape(r.Shape)}, {"Objective", objective}, {"Ran", r.describeTimes()},
-		{"Outcome", r.outcome()}, {"Calls", r.describeCalls()}, {"Started by", r.describeActor()}, {"Reason", r.Reason},
+		{"Outcome", r.outcome()}, {"Calls", calls}, {"Started by", r.describeActor()}, {"Reason", r.Reason},
 	})
 }
 
@@ -102,8 +106,8 @@ func (r *Report) chartSections(timeAxis axis) g.Group {
 	case len(answers) > 0:
 		addOverall(r.namedChart(timeAxis, classes), "In the shaded time after the objective there should be none.")
 		addOverall(r.latenciesChart(timeAxis, classes), "Solid is the 99th, dotted the 50th percentile.")
-	case r.Ended.IsZero():
-		answers = g.Group{h.P(g.Text("No region has reported its answers yet; regions report them when the drill ends."))}
+	case !r.Final:
+		answers = g.Group{h.P(g.Text("No region has reported its answers yet; regions report them after the drill."))}
 	default:
 		answers = g.Group{h.P(g.Text("No region has reported its answers."))}
 	}

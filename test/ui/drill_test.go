@@ -46,7 +46,7 @@ func TestThePageShowsADrillThatPassesAndACallerThatStays(t *testing.T) {
 	b.has(".ribbon[data-from=west][data-to=east]")
 	const report = "document.querySelector('iframe').contentDocument"
 	b.until("document.querySelector('h1 .badge').innerText === 'Judging'")
-	b.until("%[1]s.querySelector('#verdict.judging') && !/unproven|failed lookups/i.test(%[1]s.body.innerText)", report)
+	b.until("%[1]s.querySelector('#verdict.judging') && !/unproven|failed lookups|none were seen/i.test(%[1]s.body.innerText)", report)
 	b.inspect(view{"drill-judging", b.evaluate("location.pathname"), "h1 .badge"}, 2)
 	b.until("document.querySelector('h1 .badge').innerText === 'Passed'")
 	b.until("%[1]s.querySelector('#verdict.passed') && %[1]s.querySelectorAll('.pill.passed').length === 2", report)

@@ -60,8 +60,13 @@ func (h *history) compareEndpoints(before, after *catalog.Service, now time.Time
 		for i, health := range b.Health {
 			e := &b.Set.Endpoints[i]
 			if was, known := healthOf[e.ID]; known && was != health && (was != catalog.Unknown || health != catalog.Healthy) {
+				word := health.String()
+				if isStandby(&b, health) {
+					word = "takes no writes"
+				}
 				h.endpoints = appendBounded(h.endpoints, keptEndpointChanges, &livepb.HealthChange{
-					Time: timestamppb.New(now), Region: b.Region, Service: after.Name.String(), Address: e.Address.String(), Before: was.String(), After: health.String(),
+					Time: timestamppb.New(now), Region: b.Region, Service: after.Name.String(), Address: e.Address.String(),
+					Before: was.String(), After: word,
 				})
 			}
 		}

@@ -38,10 +38,15 @@ func healthyIn(b *catalog.Backend, cond *catalog.Conditions) (healthy uint32) {
 	return healthy
 }
 
-// expectedIn counts the endpoints of a cluster without its standbys, which fail their check on purpose.
+// isStandby reports whether an endpoint with this health fails its check on purpose, because its region is not the primary.
+func isStandby(b *catalog.Backend, h catalog.Health) bool {
+	return b.Role == catalog.NotPrimary && h == catalog.Unhealthy
+}
+
+// expectedIn counts the endpoints of a cluster without its standbys.
 func expectedIn(b *catalog.Backend) (expected uint32) {
 	for _, h := range b.Health {
-		if h != catalog.Unhealthy || b.Role != catalog.NotPrimary {
+		if !isStandby(b, h) {
 			expected++
 		}
 	}

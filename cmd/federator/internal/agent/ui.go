@@ -41,7 +41,8 @@ reach the port uses your role, so do not share it.`,
 		},
 	}
 	cmd.Flags().Uint16Var(&config.Port, "port", 0, "the port on 127.0.0.1 (default: a free port)")
-	cmd.Flags().BoolVar(&config.AllowChanges, "allow-changes", false, "let the page start and stop evacuations, drills and rollouts, if your role allows it")
+	cmd.Flags().BoolVar(&config.AllowChanges, "allow-changes", false,
+		"let the page start and stop evacuations, drills and rollouts, if your role allows it")
 	return cmd
 }
 

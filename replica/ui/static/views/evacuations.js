@@ -56,7 +56,8 @@ function evacuationCard(page, e, isVacated, unmeasuredRegions) {
   const measured = amount => amount === undefined ? 'unknown' : (e.unmeasured.length > 0 ? 'at least ' : '') + rate(amount);
   const ask = [`End the evacuation of ${place}?`, `The traffic returns at once. ${startedBy(e)}`, 'End the evacuation'];
   const values = {
-    ...scope, reason: e.reason, percent: String(e.scope?.percent ?? 100), force: e.forced ? 'yes' : '', close: e.closeConnections ? 'yes' : '',
+    ...scope, reason: e.reason, percent: String(e.scope?.percent ?? 100),
+    force: e.forced ? 'yes' : '', close: e.closeConnections ? 'yes' : '',
   };
   return card({title: evacuated(e), key: place + object, class: 'evacuation'},
     h('div.stack',

@@ -77,7 +77,8 @@ function activities({overview}) {
   const watch = href => h('a', {href}, 'Watch it');
   return [
     [...overview.status.evacuations, ...overview.status.scopedEvacuations].map(e =>
-      notice('warn', [evacuated(e), '. ', h('a', {href: '/evacuations'}, 'See who still calls, or end it')], e.reason || 'No reason was given.')),
+      notice('warn', [evacuated(e), '. ', h('a', {href: '/evacuations'}, 'See who still calls, or end it')],
+        e.reason || 'No reason was given.')),
     overview.status.drills.map(d => notice('busy', [`A drill is ${d.state}: ${d.kind} ${d.scope}. `, watch('/drills/' + encodeURIComponent(d.id))])),
     overview.openRollouts.map(decodeJSON).map(r => notice('busy', [`A rollout of ${nameOf(r.service)} to ${r.to.name} is ${r.state}. `, watch('/rollouts/' + encodeURIComponent(r.id))])),
     overview.maintenanceEntries > 0 && notice('info', [

@@ -17,7 +17,8 @@ export function rolloutForm(page) {
     fields: [
       form.service('Service', 'service', {required: true}),
       form.text('New version', 'to', {required: true, placeholder: 'a service in the same namespace'}),
-      form.text('Steps, in percent', 'steps', {required: true, pattern: ' *\\d{1,3}( *, *\\d{1,3})* *', title: 'Ascending shares that end with 100. A single step is a blue-green switch.'}),
+      form.text('Steps, in percent', 'steps', {required: true, pattern: ' *\\d{1,3}( *, *\\d{1,3})* *',
+        title: 'Ascending shares that end with 100. A single step is a blue-green switch.'}),
       form.duration('Shortest step', 'interval'),
       form.choice('Order', 'order', [['', 'All regions together'], ['by-region', 'Region by region']]),
       form.text('Requests per step and region', 'minRequests', {type: 'number', min: 1, max: 1e9, required: true}),
