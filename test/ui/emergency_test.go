@@ -51,6 +51,12 @@ func TestThePageEvacuatesARegion(t *testing.T) {
 	must.OK(t, s.home.Answers(fleet.ServiceName("shop/checkout"), east))
 	b.inspect(view{"evacuation-safe", "/evacuations", ".evacuation .notice.good"}, 3)
 
+	t.Log("a tab that is not live calls nothing safe")
+	const notify = "document.dispatchEvent(new Event('visibilitychange')); ''"
+	b.evaluate("Object.defineProperty(document, 'hidden', {value: true, configurable: true}); " + notify)
+	b.has(".outdated .evacuation .notice.unknown")
+	b.evaluate("delete document.hidden; " + notify)
+
 	t.Log("a caller is named")
 	var calling sync.WaitGroup
 	t.Cleanup(calling.Wait)

@@ -77,9 +77,10 @@ function evacuationCard(page, e, isVacated, unmeasuredRegions) {
       readOnlyNote(page)));
 }
 
-// judgement only puts the server's judgement into words. A replica that is out of date cannot say that anything is safe.
+// judgement only puts the server's judgement into words. Data that may be out of date cannot say that anything is safe.
 function judgement(page, e, place, isVacated) {
-  if (isVacated && !page.overview.stale) {
+  const isCurrent = !page.overview.stale && !page.connection.problem && !page.connection.resuming;
+  if (isVacated && isCurrent) {
     return notice('good', 'It is safe to begin the work', `Nothing calls ${place} any more. Finish or extend before the evacuation ends.`);
   }
   if (e.scope?.phase === 'return') return notice('warn', 'Do not begin the work: the traffic is returning');
