@@ -58,8 +58,9 @@ func ParsePolicyOrigin(s string) (PolicyOrigin, error) {
 type ClusterPolicy struct {
 	// Service is the name of the service, without the namespace.
 	Service string `json:"service"`
-	// CreatedAt is the creation time according to the cluster's API server. The oldest policy
-	// for a service takes effect.
+	// CreatedAt is the age by which policies are ranked: the oldest one for a service takes effect. It begins as the creation
+	// time according to the cluster's API server. An edited copy is stored as a nanosecond older than the copies of other
+	// clusters, so that the edit wins; see replica/objectsync/edits.go.
 	CreatedAt time.Time `json:"createdAt"`
 	Policy    Policy    `json:"policy"`
 }

@@ -135,6 +135,8 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 	c.AwarenessMaxMultiplier = 2
 	c.DisableTcpPings = true
 	c.PushPullInterval = 2 * time.Minute // it costs a TLS handshake, and the owners repeat unconfirmed changes anyway
+	// After a crash, memberlist accepts a replica's new address only once it has declared the old one dead. Until then, that
+	// replica learns of health changes from the streams.
 	c.DeadNodeReclaimTime = time.Second
 	c.HandoffQueueDepth = 4096
 	return c

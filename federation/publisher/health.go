@@ -15,6 +15,7 @@ const (
 	foldEvery   = 2 * time.Second
 	foldTimeout = 5 * time.Second
 	// maxFirstFoldDelay is how long a new owner delays its first fold at most. It is below [catalog.HealthLapse].
+	// If a check needs longer to reach its threshold, a failure that was only gossiped can be forgotten until it does.
 	maxFirstFoldDelay = 15 * time.Second
 	// reemitEvery is how often pending changes are gossiped again while they cannot be folded, so that they
 	// do not expire at the receivers.

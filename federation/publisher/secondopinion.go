@@ -52,6 +52,8 @@ func (d *defaultChecker) askOthers(ctx context.Context, key probe.Key) (sum opin
 	return sum
 }
 
+// isOnlyReplica reports whether no other replica can give an opinion. Such a cluster cannot tell a failure from a rate limit that
+// drops packets, or that applies to UDP.
 func (d *defaultChecker) isOnlyReplica() bool {
 	_, replicas := d.lease()
 	return !slices.ContainsFunc(replicas, func(r catalog.Replica) bool { return r.Cluster == d.Self.Cluster && r.Name != d.Self.Name })

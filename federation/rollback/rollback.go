@@ -3,6 +3,9 @@
 // That happens when the data directory of a region's only replica is put back from a copy. Nothing on the disk shows it, and the
 // replica would use the same versions again for other changes. Only the other regions can tell. When they request a stream, they
 // name a version that this region has not reached, or one that it has reached with other content.
+//
+// If a rollback still goes unnoticed, as on a full disk, the objects that the region wrote after the copy stay in effect, and check
+// lists them as objects-disowned.
 package rollback
 
 import (

@@ -64,6 +64,8 @@ func slot(name string) *hcmv3.HttpFilter {
 	return translate.HTTPFilter(name, &matchingv3.ExtensionWithMatcher{ExtensionConfig: translate.Extension(name, &compositev3.Composite{})})
 }
 
+// inSlot runs filters in a [slot]. A composite filter skips the rest of its chain when one filter has waited. So an authorization
+// check must be the last of them, and two checks need two slots.
 func inSlot(name string, filters ...proto.Message) *matchingv3.ExtensionWithMatcherPerRoute {
 	return &matchingv3.ExtensionWithMatcherPerRoute{XdsMatcher: xdsmatch.Always(execute(name, filters))}
 }

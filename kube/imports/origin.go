@@ -37,6 +37,9 @@ type Point struct {
 
 // Origin records the versions that an object was computed from, for each cluster. It keeps
 // clusters that stopped exporting, so that a writer with older data does not add them back.
+//
+// It does not cover paths or lanes. Every replica probes the paths itself, so the current writer's view applies. An outdated lane
+// cannot lead to another service, because its port is not reused for an hour.
 type Origin struct {
 	Federation string
 	Points     map[string]Point

@@ -1,7 +1,7 @@
 // Package xdsserver is the xDS v3 control plane for proxyless gRPC and Envoy. A [Port] opens a replica's xDS port, and a [Server]
 // serves listeners, routes, clusters and endpoints on it over ADS, in the state-of-the-world and delta protocols. This package has
 // only the protocol. Package ir follows the catalog, and the packages under xds/translate and in the features' folders build the
-// resources. xds/DESIGN.md lists them.
+// resources. Package ir lists their names.
 //
 //	catalog ─> ir.View ─> translate.Builder ─> cache ─> client ─> stream
 //

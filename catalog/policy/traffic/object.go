@@ -59,7 +59,9 @@ func (k Kind) StoredFromClusterAs() string { return clusterPrefix + k.StoredAs()
 
 // FromCluster is the stored form of an object that was read from a Kubernetes cluster.
 type FromCluster[T any] struct {
-	// CreatedAt is the creation time according to the cluster's API server.
+	// CreatedAt is the age by which objects are ranked. It begins as the creation time according to the cluster's API server.
+	// If only one cluster's copy can take effect, an edited copy is stored as a nanosecond older than the others, so that the
+	// edit wins; see replica/objectsync/edits.go.
 	CreatedAt time.Time `json:"createdAt"`
 	Spec      T         `json:"spec"`
 }
@@ -99,7 +101,7 @@ type Object struct {
 	// Region wrote this version of the object, at WrittenAt.
 	Region    string
 	WrittenAt time.Time
-	// CreatedAt is zero for an operator's object.
+	// CreatedAt is that of [FromCluster], so an edit may have moved it back. It is zero for an operator's object.
 	CreatedAt time.Time
 	// The field that belongs to the kind is set.
 	Route     *Route
