@@ -19,7 +19,7 @@ func TestAnswersOfAServiceWithOneWriter(t *testing.T) {
 	}{
 		{name: "the primary is far away", record: `{"region": "asia-east"}`, want: []string{name + " A 10.3.0.1"}},
 		{name: "a switch", record: `{"region": "asia-east", "to": "us-west"}`},
-		{name: "another region's term needs no confirmation", record: `{"region": "asia-east"}`, isDoubted: true, want: []string{name + " A 10.3.0.1"}},
+		{name: "a term elsewhere needs no confirmation", record: `{"region": "asia-east"}`, isDoubted: true, want: []string{name + " A 10.3.0.1"}},
 		{name: "the own term does", record: `{"region": "us-west"}`, isDoubted: true, rcode: mdns.RcodeRefused},
 		{name: "several regions take writes, and none is recorded"},
 	} {

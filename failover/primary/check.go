@@ -66,7 +66,8 @@ func examine(s *catalog.Service, c *catalog.Conditions) (out []feature.Problem) 
 		stopped.Action = fmt.Sprintf("wait if the switch is still running; otherwise undo it with --undo, or finish it: %s --to %s", promote, p.To)
 	case state == Unconfirmed:
 		stopped.Found = c.Region + " was the primary, but has heard from no other region since it started"
-		stopped.Action = fmt.Sprintf("see the regions with: federator status; only if no other region has been promoted meanwhile, run: %s --to %s --force", promote, c.Region)
+		stopped.Action = "see the regions with: federator status; " +
+			fmt.Sprintf("only if no other region has been promoted meanwhile, run: %s --to %s --force", promote, c.Region)
 	case len(writers) == 1:
 		stopped.Found = fmt.Sprintf("only %s takes writes, and it may be an old primary that lacks the latest ones", writers[0])
 		stopped.Action = look + fmt.Sprintf("only if that one has the latest data, run: %s --to %s --force", promote, writers[0])

@@ -19,7 +19,8 @@ const (
 	// down too, and know no more than this one.
 	othersWait = 3 * time.Second
 	// It looks often at first, because the primary gets no traffic from it meanwhile.
-	firstLook, slowestLook = 10 * time.Millisecond, 250 * time.Millisecond
+	firstLook   = 10 * time.Millisecond
+	slowestLook = 250 * time.Millisecond
 )
 
 // awaitConfirmation returns when the replica knows all terms to be current. They are once it has the present data of other regions.

@@ -94,10 +94,11 @@ func (x *Service) openConnections(ctx context.Context, s *catalog.Service, regio
 
 // askForTerm asks the other replicas of this region, and the other ones among some regions.
 func (x *Service) askForTerm(ctx context.Context, service string, term uint64, regions []string) []exchange.Reply[*primarypb.Primary] {
-	return exchange.Collect(ctx, x.Exchange, regions, func(ctx context.Context, conn *grpc.ClientConn, to exchange.Source) (*primarypb.Primary, error) {
+	ask := func(ctx context.Context, conn *grpc.ClientConn, to exchange.Source) (*primarypb.Primary, error) {
 		request := &primarypb.AwaitTermRequest{Service: service, Term: term, WholeRegion: to.IsRegion()}
 		return primarypb.NewPrimariesClient(conn).AwaitTerm(ctx, request)
-	})
+	}
+	return exchange.Collect(ctx, x.Exchange, regions, ask)
 }
 
 // AwaitTerm implements the gRPC service.

@@ -64,7 +64,8 @@ func (s *sidecarFacts) add(at installed.Target, p *corev1.Pod, now time.Time) {
 	if found == "" && ended != nil && ended.Reason == "OOMKilled" {
 		for _, kill := range feature.Visible([]feature.Problem{feature.OutOfMemory(ended.FinishedAt.Time)}, now) {
 			severity = kill.GetSeverity()
-			found, action = kill.GetFound(), howToRaiseMemory
+			found = kill.GetFound()
+			action = howToRaiseMemory
 		}
 	}
 	if found == "" {

@@ -32,7 +32,8 @@ func applyPolicy(ctx context.Context, s *objectapi.Store, c *objectapi.Change, p
 		c.Warnings = append(c.Warnings, found)
 	}
 	if why := stopsTraffic(s, c.Name, p); why != "" && !r.GetForce() {
-		return apierror.Unmet("NEEDS_FORCE", "%s would get no traffic, because %s; or pass --force, and choose one with federator promote", c.Name, why)
+		return apierror.Unmet("NEEDS_FORCE",
+			"%s would get no traffic, because %s; or pass --force, and choose one with federator promote", c.Name, why)
 	}
 	isCutOff := func(s *catalog.Service, p catalog.Policy) bool { return policycheck.ExcludedRegions(s, p) != nil }
 	// Whoever writes failoverRegions wants its effect. Whoever inherits it, as when a file of release 0.7 is applied again, may not know.

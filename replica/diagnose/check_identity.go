@@ -33,7 +33,8 @@ func (v *View) checkTrust() []feature.Problem {
 		p.Action = "wait a minute, because the authority region lists a CA when it registers the region. If this lasts, it was restored or has " +
 			"taken over without knowing this region, which then counts as removed; " + v.rejoinRemedy()
 		if v.isRevoked() {
-			p.Code, p.Subject = feature.CodeRegionRemoved, v.regionSubject()
+			p.Code = feature.CodeRegionRemoved
+			p.Subject = v.regionSubject()
 			p.Expected, p.Found = "a member of the federation", "the trust list revokes its CA, because the region was removed"
 			p.Action = v.rejoinRemedy() + ". Until then the region serves only its own clients"
 		}

@@ -91,7 +91,10 @@ func trafficProblems(s *traffic.Status, failure string) (out []feature.Problem) 
 	}
 	add := func(code *problem.Kind, expected, found, action string) {
 		p := base
-		p.Code, p.Expected, p.Found, p.Action = code, expected, found, action+"; "+feature.HowToSee(s.Origin)
+		p.Code = code
+		p.Expected = expected
+		p.Found = found
+		p.Action = action + "; " + feature.HowToSee(s.Origin)
 		out = append(out, p)
 	}
 	switch s.Acceptance.Reason {

@@ -72,7 +72,8 @@ func TestPostgresHasOneWriter(t *testing.T) {
 			return kubectl(region, "get", "pod", "db", "-o", "jsonpath={.status.podIP}")
 		},
 		Federator: func(region string, args ...string) (string, error) {
-			out, err := exec.CommandContext(t.Context(), s.binary, slices.Concat([]string{"--kubeconfig", s.kubeconfig, "--context", region}, args)...).Output()
+			args = slices.Concat([]string{"--kubeconfig", s.kubeconfig, "--context", region}, args)
+			out, err := exec.CommandContext(t.Context(), s.binary, args...).Output()
 			if exit, failed := err.(*exec.ExitError); failed {
 				err = fmt.Errorf("%w: %s", err, exit.Stderr)
 			}

@@ -17,9 +17,10 @@ import (
 
 // The service, its health check, and the regions.
 const (
-	Service    = "shop/db"
-	Check      = `test "$(psql -Atc 'select pg_is_in_recovery()')" = f`
-	West, East = "west", "east"
+	Service = "shop/db"
+	Check   = `test "$(psql -Atc 'select pg_is_in_recovery()')" = f`
+	West    = "west"
+	East    = "east"
 )
 
 // Environment is the start of each script. The caller sets PGHOST to a directory that the server's user may write, and REGION.
@@ -36,8 +37,9 @@ const (
 // Writers has a script for each kind of client of the host in PGHOST. One connects for each write. The other keeps its connection
 // until that fails, as a pool does. Neither repeats a write.
 var Writers = map[string]string{
-	"fresh":  Environment + `while sleep 0.1; do PGCONNECT_TIMEOUT=2 psql -AtqF ' ' -c '` + insert + `' 2>/dev/null; done`,
-	"pooled": Environment + `while sleep 0.1; do while echo '` + insert + `'; do sleep 0.05; done | psql -AtqF ' ' -v ON_ERROR_STOP=1 2>/dev/null; done`,
+	"fresh": Environment + `while sleep 0.1; do PGCONNECT_TIMEOUT=2 psql -AtqF ' ' -c '` + insert + `' 2>/dev/null; done`,
+	"pooled": Environment + `while sleep 0.1; do while echo '` + insert + `'; do sleep 0.05; done |
+		psql -AtqF ' ' -v ON_ERROR_STOP=1 2>/dev/null; done`,
 }
 
 // Site is a federation with a place for a server in each region.

@@ -256,8 +256,8 @@ func (a *app) selected(ctx context.Context, c *laptop.Cluster, o *exportOptions,
 	names = slices.DeleteFunc(names, func(name string) bool {
 		skip := stateful[name] != "" && !slices.Contains(unskipped, name)
 		if skip {
-			fmt.Fprintf(a.Err, "%s/%s is skipped, because %s; name it if all clusters have the same data, with --single-writer if only one takes writes\n",
-				o.namespace, name, stateful[name])
+			fmt.Fprintf(a.Err, "%s/%s is skipped, because %s; name it if all clusters have the same data, "+
+				"with --single-writer if only one takes writes\n", o.namespace, name, stateful[name])
 		}
 		return skip
 	})

@@ -118,7 +118,8 @@ func printAnalysis(p *output.Printer, a *whatifpb.Analysis, detailed bool) {
 	}
 	p.Row("LOSS OF", "RESULT", "SERVICES", "REQUESTS/S", "TRAFFIC MOVES TO", "FULLEST")
 	for _, loss := range losses {
-		p.Row(lostPlaces(loss).String(), describeResult(loss), fmt.Sprint(loss.GetServices()), describeRate(loss), describeMoves(loss), describeFullest(loss))
+		p.Row(lostPlaces(loss).String(), describeResult(loss), fmt.Sprint(loss.GetServices()),
+			describeRate(loss), describeMoves(loss), describeFullest(loss))
 	}
 	for _, loss := range losses {
 		if detailed && len(loss.GetDestinations()) > 0 {
