@@ -134,6 +134,9 @@ func (x *Service) Promote(ctx context.Context, r *primarypb.PromoteRequest) (*pr
 	if s, err = x.find(r.GetService()); err != nil {
 		return nil, err
 	}
+	if record != nil && record.Command == catalog.CommandRuns && s.Primary.Version != version {
+		return nil, errReplaced(r.GetService()) // or the caller would take the other operator's term for its own
+	}
 	out.Primary = x.describe(s)
 	return out, nil
 }
