@@ -3,6 +3,7 @@ package failback
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -190,7 +191,7 @@ func TestCheckReportsAPathThatFlaps(t *testing.T) {
 	var c flapCounter
 	c.step(cond, start)
 	problems := (&Snapshot{Outages: c.outages()}).checkFlaps(&feature.Facts{Region: "west", Conditions: cond, Now: start})
-	if len(problems) != 1 || problems[0].Code != codeRegionFlapping || problems[0].Subject != "region east" {
+	if len(problems) != 1 || problems[0].Code != codeRegionFlapping || !slices.Equal(problems[0].Affects.Regions, []string{"east"}) {
 		t.Errorf("got %+v, want only that east flaps", problems)
 	}
 }

@@ -42,7 +42,7 @@ func newWatch(t interface{ Fatal(...any) }, o *origin, from catalog.Version, ful
 		t.Fatal(err)
 	}
 	out := &recordingStream{}
-	return &watch{server: s, region: o.region, stream: out, held: from, full: full}, out
+	return &watch{server: s, region: o.region, stream: out, first: o.Feed.Version(o.region), held: from, full: full}, out
 }
 
 // follower is an importer without the I/O: a receiver, and the model it fills.
