@@ -13,7 +13,7 @@ const maxOpen, maxCleared = 250, 250
 
 // Episode is the time for which a warning or an error was found.
 type Episode struct {
-	// Problem is its latest description at its worst severity. It must not be changed.
+	// Problem is its first description at its worst severity, because the last one tells of the recovery. It must not be changed.
 	Problem *pb.Problem
 	// Opened and Cleared are when it was first found, and when it no longer was. Cleared is zero while it is open.
 	Opened, Cleared time.Time
@@ -60,7 +60,7 @@ func (h *history) note(now time.Time, problems []*pb.Problem) {
 			continue
 		}
 		delete(found, idOf(p))
-		if CompareProblems(p, episode.Problem) <= 0 {
+		if CompareProblems(p, episode.Problem) < 0 {
 			episode.Problem = p
 		}
 		open = append(open, episode)

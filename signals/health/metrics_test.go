@@ -145,6 +145,7 @@ func TestTheHistoryHasWhatHappenedWhileNobodyAsked(t *testing.T) {
 		for _, found := range [][]*pb.Problem{
 			{disk("warning"), {Severity: "info", Code: "policy-unused"}},
 			{disk("error"), {Severity: "error", Code: "disk", Subject: "3" + moreSuffix}},
+			{{Severity: "error", Code: "disk", Found: ", recovering"}},
 			{disk("warning")},
 			nil,
 			{disk("warning")},
@@ -154,10 +155,10 @@ func TestTheHistoryHasWhatHappenedWhileNobodyAsked(t *testing.T) {
 		}
 		var lines []string
 		for _, e := range m.History() {
-			lines = append(lines, fmt.Sprint(e.Problem.GetSeverity(), " ", int(e.Opened.Sub(start).Minutes()),
+			lines = append(lines, fmt.Sprint(e.Problem.GetSeverity(), e.Problem.GetFound(), " ", int(e.Opened.Sub(start).Minutes()),
 				max(0, int(e.Cleared.Sub(start).Minutes()))))
 		}
-		if want := []string{"warning 4 0", "error 0 3"}; !slices.Equal(lines, want) {
+		if want := []string{"warning 5 0", "error 0 4"}; !slices.Equal(lines, want) {
 			t.Errorf("expected %q, found %q", want, lines)
 		}
 		for i := range 2 * maxCleared {
