@@ -32,7 +32,8 @@ func (l *Look) Traffic(s *catalog.Service, scope catalog.Scope) (t Traffic) {
 	a := l.Of(s, scope)
 	t.Missing = l.missing(a, scope)
 	for _, out := range a.Outside {
-		if out.Report == nil && out.Region != scope.Region && slices.Contains(a.Silent, out.Region) && len(a.Inside) > 0 {
+		isLost := l.LacksAnswerOf(out.Region) || l.Conditions.Reach[out.Region] != catalog.Reachable
+		if out.Report == nil && out.Region != scope.Region && slices.Contains(a.Silent, out.Region) && isLost && len(a.Inside) > 0 {
 			t.SilentStandbys = lists.AppendNew(t.SilentStandbys, out.Region)
 		}
 	}

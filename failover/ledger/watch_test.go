@@ -405,12 +405,18 @@ func TestAMissingReportClosesNoConnectionOfAPod(t *testing.T) {
 	}
 }
 
-func TestAStandbyThatFallsSilentIsNamed(t *testing.T) {
-	losesEast := func(list *arrivalspb.ArrivalList, _ int) { list.ClientRegions = []string{"west"} }
-	d := with(machines("west"), inWest("10.3.0.100", 3), losesEast)
-	services, _, scope := d.world()
-	if got := d.look(30).Traffic(services[0], scope); !slices.Equal(got.SilentStandbys, []string{"east"}) {
-		t.Errorf("expected east, found %+v", got)
+// For some minutes after one of its replicas has started, a region lacks reports although it answers.
+func TestOnlyAStandbyThatFallsSilentIsNamed(t *testing.T) {
+	for gap, want := range map[string][]string{"region east does not answer": {"east"}, "region north does not answer": nil} {
+		lacksEast := func(list *arrivalspb.ArrivalList, _ int) {
+			list.ClientRegions = []string{"west"}
+			list.Gaps = []string{gap}
+		}
+		d := with(machines("west"), inWest("10.3.0.100", 3), lacksEast)
+		services, _, scope := d.world()
+		if got := d.look(30).Traffic(services[0], scope); !slices.Equal(got.SilentStandbys, want) {
+			t.Errorf("%s: expected %v, found %+v", gap, want, got)
+		}
 	}
 }
 

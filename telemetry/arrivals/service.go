@@ -174,7 +174,7 @@ func (x *Service) collect(ctx context.Context, s *arrivalspb.Selection, regions 
 		case status.Code(reply.Err) == codes.PermissionDenied && reply.IsRegion():
 			list.Gaps = append(list.Gaps, reply.Source.String()+" does not trust this region")
 		case reply.Err != nil:
-			list.Gaps = append(list.Gaps, reply.Source.String()+" does not answer")
+			list.Gaps = append(list.Gaps, noAnswerFrom(reply.Source))
 		}
 		for _, e := range reply.Answer.GetEndpoints() {
 			e.Region = reply.Region
@@ -202,6 +202,8 @@ func (x *Service) collect(ctx context.Context, s *arrivalspb.Selection, regions 
 	clean(list)
 	return list
 }
+
+func noAnswerFrom(source exchange.Source) string { return source.String() + " does not answer" }
 
 // addClients adds those of one region to a list.
 func addClients(list *arrivalspb.ArrivalList, clients []*arrivalspb.Client, region string, isComplete bool) {

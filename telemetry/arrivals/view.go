@@ -6,6 +6,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/peering/exchange"
 )
 
 // loadLasts is how long the result of a query counts.
@@ -74,6 +75,11 @@ func (v View) Clients(service catalog.ServiceName) []*arrivalspb.Client {
 // HasClientsOf reports whether the view has all reports of a region's clients.
 func (v View) HasClientsOf(region string) bool {
 	return slices.Contains(v.list.GetClientRegions(), region)
+}
+
+// LacksAnswerOf reports whether another region was asked in vain.
+func (v View) LacksAnswerOf(region string) bool {
+	return slices.Contains(v.list.GetGaps(), noAnswerFrom(exchange.Source{Region: region}))
 }
 
 // Unexported returns the Kubernetes Services in a scope that nothing protects, in order. They have no zone.

@@ -70,6 +70,7 @@ func TestThePageEvacuatesARegion(t *testing.T) {
 
 	t.Log("the plan warns before it weakens the evacuation of a colleague, and before it leaves a service nowhere to go")
 	b.click(".evacuation .evacuate")
+	b.until("/^(8[5-9]|90)m$/.test(document.querySelector('[name=duration]')?.value)") // a change does not shorten it
 	b.fill("duration", "1m", "reason", "a short test")
 	b.click("#plan")
 	b.sees("This weakens or shortens another evacuation", `with the reason "power work"`)

@@ -38,7 +38,7 @@ func (a *app) listEvacuations(ctx context.Context, conn grpc.ClientConnInterface
 		slices.Sort(notFollowedBy)
 		warnOfRegions(p, slices.Compact(notFollowedBy))
 		if missing := r.GetUnmeasuredRegions(); len(missing) > 0 {
-			p.Line("warning: the traffic from %s is not counted, because no reports arrive from there", strings.Join(missing, ", "))
+			p.Line("warning: some traffic from %s may not be counted: a replica there is silent, or has just started", strings.Join(missing, ", "))
 		}
 		for _, e := range all {
 			if e.GetCloseConnections() {

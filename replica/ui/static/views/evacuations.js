@@ -56,7 +56,7 @@ function evacuationCard(page, e, isVacated, unmeasuredRegions) {
   const measured = amount => amount === undefined ? 'unknown' : (e.unmeasured.length > 0 ? 'at least ' : '') + rate(amount);
   const ask = [`End the evacuation of ${place}?`, `The traffic returns at once. ${startedBy(e)}`, 'End the evacuation'];
   const values = {
-    ...scope, reason: e.reason, percent: String(e.scope?.percent ?? 100),
+    ...scope, duration: Math.ceil(seconds(e.remaining) / 60) + 'm', reason: e.reason, percent: String(e.scope?.percent ?? 100),
     force: e.forced ? 'yes' : '', close: e.closeConnections ? 'yes' : '',
   };
   return card({title: evacuated(e), key: place + object, class: 'evacuation'},
@@ -66,7 +66,8 @@ function evacuationCard(page, e, isVacated, unmeasuredRegions) {
       regionWarnings(e.notFollowedBy),
       e.stillCalling.length > 0 && h('ul.list', e.stillCalling.map(text => h('li', text))),
       [...e.advice, ...e.unmeasured].map(text => note(sentence(text) + '.')),
-      unmeasuredRegions.length > 0 && note(`The traffic from ${unmeasuredRegions.join(', ')} is not counted, because no reports arrive.`)),
+      unmeasuredRegions.length > 0 &&
+        note(`Some traffic from ${unmeasuredRegions.join(', ')} may not be counted: a replica there is silent, or has just started.`)),
     facts([
       ['Requests per second', measured(e.requestsPerSecond)], ['Open connections', measured(e.open)], ['Started', ago(e.started, page.now)],
       ['By', object ? `Evacuation ${object} in Kubernetes` : e.meta.actor], ['Reason', e.reason], ['Safety rules', e.forced && 'Ignored'],
