@@ -36,9 +36,9 @@ type list[Entry any] map[string][]Entry
 
 // provenanceRecord has the fields of the type that package provenance does not export.
 type provenanceRecord struct {
-	Chain     provenance.Chain `json:"chain"`
-	Creations []map[string]any `json:"creations,omitempty"`
-	Known     map[string]int64 `json:"known,omitempty"`
+	Chain     provenance.Chain  `json:"chain"`
+	Creations []json.RawMessage `json:"creations,omitempty"`
+	Known     map[string]int64  `json:"known,omitempty"`
 }
 
 // specTypes returns the Go type of the spec of every stored kind.
@@ -73,6 +73,7 @@ func specTypes() map[catalog.ObjectKind]reflect.Type {
 		"mtls":                 reflect.TypeFor[catalog.MTLS](),
 		"networkgateway":       reflect.TypeFor[catalog.Gateway](),
 		"operator":             reflect.TypeFor[catalog.Operator](),
+		"primary":              reflect.TypeFor[catalog.PrimaryRecord](),
 		"provenance":           reflect.TypeFor[provenanceRecord](),
 		"regiontrust":          reflect.TypeFor[catalog.RegionTrust](),
 		"removal":              reflect.TypeFor[catalog.Removal](),
@@ -81,6 +82,7 @@ func specTypes() map[catalog.ObjectKind]reflect.Type {
 		"rollout-run":          reflect.TypeFor[canary.Rollout](),
 		"scoped-evacuation":    reflect.TypeFor[catalog.ScopedEvacuation](),
 		"signature":            reflect.TypeFor[map[string]any](), // nothing reads these lists of release 0.8 and earlier
+		"standby":              reflect.TypeFor[catalog.StandbyRecord](),
 		"trustdomain":          reflect.TypeFor[bundle.Partner](),
 		"tunnelgeneration":     reflect.TypeFor[catalog.TunnelGeneration](),
 	}
@@ -125,6 +127,9 @@ func checkSpecs(t *testing.T, objects []*catalog.Object) {
 // declaredKind matches the constants of the kinds that replicas write themselves.
 var declaredKind = regexp.MustCompile(`ObjectKind = "([-a-z]+)"`)
 
+// retiredKinds were last written by 0.8, whose fixture has them.
+var retiredKinds = []catalog.ObjectKind{"evacuation", "signature"}
+
 func TestNewestFixtureHasEveryKind(t *testing.T) {
 	kinds := slices.Collect(maps.Keys(specTypes()))
 	must.OK(t, filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
@@ -142,7 +147,7 @@ func TestNewestFixtureHasEveryKind(t *testing.T) {
 	live := liveKinds(t, stateOf(t, unpack(t, newest), "west"))
 	slices.Sort(kinds)
 	for _, kind := range slices.Compact(kinds) {
-		if !live[string(kind)] {
+		if !live[string(kind)] && !slices.Contains(retiredKinds, kind) {
 			t.Errorf("the fixture of %s has no object of the kind %s; add a step and write this tree's fixture, as README.md says", newest, kind)
 		}
 	}

@@ -46,6 +46,7 @@ var steps = []struct {
 	{"register machines", 4, (*generator).registerMachines},
 	{"start an ingress gateway", 5, (*generator).startIngress},
 	{"fail back", 6, (*generator).failBack},
+	{"elect a primary", 9, (*generator).electPrimary},
 	{"add and remove a replica", 1, (*generator).addAndRemoveReplica},
 	{"add and remove a region", 1, (*generator).addAndRemoveRegion},
 	{"evacuate", 1, (*generator).evacuate},
@@ -97,7 +98,7 @@ func hostOf(r *fleet.Replica) string {
 func (g *generator) servicesFile(region string) string {
 	var file strings.Builder
 	fmt.Fprintf(&file, "clients: [{prefix: 10.%d.0.0/16, zone: a}]\nservices:\n", region[0])
-	for _, service := range []string{"checkout", "cart", "flaky", "stock", "held", "search", "search-v2"} {
+	for _, service := range []string{"checkout", "cart", "flaky", "stock", "held", "search", "search-v2", "orders"} {
 		endpoint := g.Endpoints(1)[0]
 		g.endpoints[region+"/"+service] = endpoint
 		check := "http: {path: /}"
@@ -314,6 +315,13 @@ func (g *generator) failBack() {
 	g.expect("failures", "failback-release")
 }
 
+// electPrimary makes the server in east a standby, which accepts connections and fails its check.
+func (g *generator) electPrimary() {
+	g.endpoints["east/orders"].Fail()
+	g.cli(g.west, "apply -f %s", g.input("single-writer.yaml"))
+	g.expect("primary", "standby")
+}
+
 // addAndRemoveReplica lets a replica leave while a client depends on it alone.
 func (g *generator) addAndRemoveReplica() {
 	second := g.Join(g.west, "west", "leaver")
@@ -381,7 +389,9 @@ func (g *generator) evacuate() {
 		})
 	}
 	evacuate("east --for 2h")
-	g.expect("evacuation")
+	if g.minor < 9 {
+		g.expect("evacuation")
+	}
 	if g.minor >= 6 {
 		evacuate("west --service shop/cart --percent 30 --for 1h")
 		g.expect("scoped-evacuation")
