@@ -393,6 +393,11 @@ func (s *testbed) leastPrivilege(t *testing.T) {
 	// up when it happens again.
 	// Pods prove themselves in TestPodsProveThemselvesToTheirOwnCluster.
 	elsewhere := []string{"create tokenreviews.authentication.k8s.io", "get nodes.", "get services.", "get endpointslices.discovery.k8s.io", "patch events."}
+	elsewhere = append(elsewhere,
+		"patch services.", // for a kept name
+		"create endpointslices/restricted.discovery.k8s.io", // only OpenShift asks for it
+		"watch targetgroupbindings.elbv2.k8s.aws",           // these clusters lack the CRD, so the list finds nothing to watch
+	)
 	for _, r := range rules {
 		for _, resource := range r.Resources {
 			for _, verb := range r.Verbs {
