@@ -106,7 +106,7 @@ func misappliedDenials(o *access.Object, services []*catalog.Service) (messages 
 					messages = append(messages, w.Message)
 				} else if p.AppProtocol == "" && strings.HasPrefix(p.Name, "tcp") {
 					messages = append(messages, fmt.Sprintf("port %d of %s is named %s, so rules with methods or paths would "+
-						"deny nothing there; name it http or grpc if it is, or list ports in the rules", p.Number, name, p.Name))
+						"deny nothing there; set its name or appProtocol to http or grpc, or list ports in the rules", p.Number, name, p.Name))
 				}
 			}
 		}
