@@ -55,7 +55,8 @@ func (r *Resolution) blend(band *Resolution, ownWidth, bandWidth uint64) {
 	r.Drill = cmp.Or(r.Drill, band.Drill)
 	r.trustsDoubted = r.trustsDoubted || band.trustsDoubted
 	const usual = 32 // so many localities need no allocation
-	localities, parts := make([]*Locality, 0, usual), make([]uint64, 0, usual)
+	localities := make([]*Locality, 0, usual)
+	parts := make([]uint64, 0, usual)
 	for i := range r.Priorities {
 		for j := range r.Priorities[i].Localities {
 			l := &r.Priorities[i].Localities[j]

@@ -73,7 +73,8 @@ type promotion struct {
 // decide returns the next record. It is nil if the region is the primary already.
 func (r promotion) decide(s *catalog.Service, c *catalog.Conditions, now time.Time) (*catalog.PrimaryRecord, error) {
 	p := s.Primary
-	isBack, takesWrites := r.to == p.Region, slices.Contains(s.Writers(c), r.to)
+	isBack := r.to == p.Region
+	takesWrites := slices.Contains(s.Writers(c), r.to)
 	switch risk := r.risk(s, c); {
 	case isBack && p.To != "" && r.command != "":
 		return nil, errors.New("that would undo the switch, which runs no command; start the old primary yourself if it has stopped")

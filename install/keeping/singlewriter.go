@@ -23,7 +23,8 @@ func SingleWriterPolicy(ctx context.Context, c *laptop.Cluster, namespace, name 
 	if err != nil {
 		return nil, fmt.Errorf("context %s: list the ResolutionPolicies of namespace %s: %w", c.Context, namespace, err)
 	}
-	policy, spec := &unstructured.Unstructured{}, map[string]any{"service": name}
+	policy := &unstructured.Unstructured{}
+	spec := map[string]any{"service": name}
 	policy.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind("ResolutionPolicy"))
 	policy.SetNamespace(namespace)
 	policy.SetName(name)

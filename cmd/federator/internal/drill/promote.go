@@ -158,7 +158,8 @@ func (s *switchover) run(ctx context.Context) error {
 
 // finish runs the command, and waits for the end of the switch. It updates the result. isNew is false if the switch was resumed.
 func (s *switchover) finish(ctx context.Context, result *primarypb.PromoteResponse, isNew bool) error {
-	from, to := result.GetPrimary().GetRegion(), result.GetPrimary().GetSwitchingTo()
+	from := result.GetPrimary().GetRegion()
+	to := result.GetPrimary().GetSwitchingTo()
 	if to == "" {
 		return nil
 	}
