@@ -26,7 +26,7 @@ const signalsEviction = 12 * ir.SignalsInterval
 func (b *Config) withSignals(bootstrap Document, more ...string) Document {
 	metadata := bootstrap["node"].(Document)["metadata"].(Document)
 	metadata[ir.SignalsMetadataKey] = true
-	metadata[ir.RetriedSilenceMetadataKey] = true
+	metadata[ir.RetriedNoBytesMetadataKey] = true
 	metadata[ir.BootstrapMetadataKey] = ir.BootstrapVersion
 	bootstrap["stats_flush_interval"], bootstrap["stats_eviction_interval"] = seconds(ir.SignalsInterval), seconds(signalsEviction)
 	bootstrap["stats_config"] = Document{"histogram_bucket_settings": []Document{

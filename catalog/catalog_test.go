@@ -58,7 +58,7 @@ func healthOf(c *Catalog) []Health {
 func healthDelta(id string, h Health, seq uint64) HealthDelta {
 	return HealthDelta{
 		Cluster: "w1",
-		Changes: []HealthChange{{Service: checkout, Endpoint: id, Health: h, Version: HealthVersion{Epoch: 1, Term: 256, Seq: seq}}},
+		Changes: []HealthChange{{Service: checkout, Endpoint: id, Health: h, Version: HealthVersion{Epoch: 1, Tenure: 256, Seq: seq}}},
 	}
 }
 
@@ -118,9 +118,9 @@ func TestGossipedHealthLapsesUnlessConfirmed(t *testing.T) {
 	if n := len(c.ApplyHealth(healthDelta("a", Unhealthy, 1), t0.Add(HealthLapse))); n != 0 {
 		t.Fatal("a late copy of a lapsed change must not count again")
 	}
-	// West's stream finally confirms the change, to which healthDelta gave epoch 1, term 256 and sequence 1.
+	// West's stream finally confirms the change, to which healthDelta gave epoch 1, tenure 256 and sequence 1.
 	_ = c.Apply(Delta{Region: "west", Version: Version{Epoch: 1, Seq: 2}, Upserts: []Record{
-		{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{Epoch: 1, Term: 256, Seq: 1}}},
+		{Cluster: &Cluster{Name: "w1", Confirmed: HealthVersion{Epoch: 1, Tenure: 256, Seq: 1}}},
 		{Health: &HealthTable{SetKey: SetKey{"w1", checkout}, Health: map[string]Health{"a": Unhealthy}}},
 	}}, t0)
 	if healthOf(c)[0] != Unhealthy || len(c.PendingHealth("w1")) != 0 {
@@ -287,7 +287,7 @@ type history struct {
 func drawHistory(t *rapid.T) history {
 	var h history
 	source := New("west", "west")
-	v, hv := Version{Epoch: 1, Seq: 0}, HealthVersion{Epoch: 1, Term: 256, Seq: 0}
+	v, hv := Version{Epoch: 1, Seq: 0}, HealthVersion{Epoch: 1, Tenure: 256, Seq: 0}
 	records := []Record{{Cluster: &Cluster{Name: "w1"}}}
 	tables := map[string]Health{}
 	if err := source.Reset(Snapshot{Region: "west", Version: Version{Epoch: 1, Seq: 1}, Records: records}, t0); err != nil {

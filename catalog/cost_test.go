@@ -56,7 +56,8 @@ func (c *sizedCatalog) upsert(records ...Record) {
 
 // changeHealth gossips a health change, and confirms it.
 func (c *sizedCatalog) changeHealth() {
-	change := HealthChange{sizedName(0), "a", []Health{Healthy, Unhealthy}[c.sequence%2], HealthVersion{Epoch: 1, Term: 1, Seq: c.sequence}}
+	version := HealthVersion{Epoch: 1, Tenure: 1, Seq: c.sequence}
+	change := HealthChange{sizedName(0), "a", []Health{Healthy, Unhealthy}[c.sequence%2], version}
 	c.ApplyHealth(HealthDelta{Cluster: "e0", Changes: []HealthChange{change}}, t0)
 	c.upsert(Record{Cluster: &Cluster{Name: "e0", Confirmed: change.Version}},
 		Record{Health: &HealthTable{SetKey{"e0", change.Service}, map[string]Health{"a": change.Health}}})

@@ -120,7 +120,7 @@ func (c *Catalog) confirm(region string, cl *Cluster, d *dirty) {
 		c.overlays[cl.Name] = o
 	}
 	o.region, o.confirmed = region, cl.Confirmed
-	o.unowned = cl.HealthOwner == "" && cl.HealthTerm > 0
+	o.unowned = cl.HealthOwner == "" && cl.HealthTenure > 0
 	o.note(cl.Confirmed)
 	o.digest.Store(nil)
 	before := len(o.changes)

@@ -49,7 +49,7 @@ func (w *randomWriter) record(region string) Record {
 			Cluster: &Cluster{
 				Name:        k.Cluster,
 				SourceError: oneOf(w, "", "", "unreadable"),
-				Confirmed:   HealthVersion{Epoch: 1, Term: 1, Seq: w.Uint64N(w.sequence)},
+				Confirmed:   HealthVersion{Epoch: 1, Tenure: 1, Seq: w.Uint64N(w.sequence)},
 			},
 		}
 	case 2:
@@ -126,7 +126,7 @@ func (w *randomWriter) change(t *testing.T) {
 			k.Service,
 			oneOf(w, "a", "b"),
 			oneOf(w, Healthy, Unhealthy),
-			HealthVersion{Epoch: 1, Term: 1, Seq: w.sequence},
+			HealthVersion{Epoch: 1, Tenure: 1, Seq: w.sequence},
 		}
 		w.c.ApplyHealth(HealthDelta{Cluster: k.Cluster, Changes: []HealthChange{change}}, w.now)
 	case 3:

@@ -100,8 +100,8 @@ func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))
 	// The region is in epoch 1. Both changes are for endpoint e of service a, and differ only in the epoch. ApplyHealth returns the
 	// changes that it accepts.
-	c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: ^uint64(0), Term: 256, Seq: 1}), t1)
-	if len(c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: 1, Term: 256, Seq: 1}), t1)) != 1 {
+	c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: ^uint64(0), Tenure: 256, Seq: 1}), t1)
+	if len(c.ApplyHealth(healthDeltaOf("a", "e", HealthVersion{Epoch: 1, Tenure: 256, Seq: 1}), t1)) != 1 {
 		t.Error("a genuine health change was not reported as new")
 	}
 }
@@ -111,7 +111,7 @@ func TestApplyHealthIgnoresFutureEpoch(t *testing.T) {
 func TestApplyHealthLimitsUnknownEndpoints(t *testing.T) {
 	c := New("home", "home")
 	write(t, c, "home", Record{Cluster: &Cluster{Name: "k"}}, setRecordOf("k", "a", "e"))
-	version := HealthVersion{Epoch: 1, Term: 256} // 256 is the term of a cluster's first health owner
+	version := HealthVersion{Epoch: 1, Tenure: 256} // 256 is the tenure of a cluster's first health owner
 	for i := range maxOverlay + 10 {
 		version.Seq++
 		c.ApplyHealth(healthDeltaOf("nobody", fmt.Sprint(i), version), t1)

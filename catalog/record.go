@@ -102,10 +102,10 @@ type Cluster struct {
 	// Prefixes are the client networks of the cluster; a DNS client in one of
 	// them is placed in the cluster's region, and in the zone if it names one.
 	Prefixes []ClientPrefix `json:"prefixes,omitempty"`
-	// HealthOwner is the replica that reports the cluster's health, and HealthTerm is the term
+	// HealthOwner is the replica that reports the cluster's health, and HealthTenure is the tenure
 	// of its lease.
-	HealthOwner string `json:"healthOwner,omitempty"`
-	HealthTerm  uint64 `json:"healthTerm,omitempty"`
+	HealthOwner  string `json:"healthOwner,omitempty"`
+	HealthTenure uint64 `json:"healthTerm,omitempty"`
 	// Confirmed is the health version up to which all changes are committed to the region's
 	// records.
 	Confirmed HealthVersion `json:"confirmed"`

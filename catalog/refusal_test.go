@@ -155,7 +155,7 @@ func TestRefusedSetStaysVisibleToItsOwner(t *testing.T) {
 	c, publishInEast := twoRegionCatalog(t)
 	publishInEast(Record{Cluster: &Cluster{Name: "e1"}}, ruleVersion{name: "deny", generation: 1, writer: "east"}.allowNoCluster("*/*"))
 	// The clusters e1 (east) and w1 (west) each export shop/checkout with one endpoint. That of e1 is b.
-	bFails := HealthChange{Service: checkout, Endpoint: "b", Health: Unhealthy, Version: HealthVersion{Epoch: 1, Term: 1, Seq: 1}}
+	bFails := HealthChange{Service: checkout, Endpoint: "b", Health: Unhealthy, Version: HealthVersion{Epoch: 1, Tenure: 1, Seq: 1}}
 	c.ApplyHealth(HealthDelta{Cluster: "e1", Changes: []HealthChange{bFails}}, t0)
 	published := c.Published("east", "e1")
 	if len(published) != 1 || published[0].Health[0] != Unhealthy || c.Set("east", SetKey{"e1", checkout}) != published[0].Set {

@@ -13,7 +13,7 @@ func BenchmarkRegistryChange(b *testing.B) {
 	c := New("r", "r")
 	check := &Check{Kind: CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 	snap := Snapshot{Region: "r", Version: Version{Epoch: 1, Seq: 1}}
-	snap.Records = append(snap.Records, Record{Cluster: &Cluster{Name: "c", HealthOwner: "a", HealthTerm: 256}})
+	snap.Records = append(snap.Records, Record{Cluster: &Cluster{Name: "c", HealthOwner: "a", HealthTenure: 256}})
 	for i := range 10_000 {
 		set := &EndpointSet{SetKey: SetKey{
 			Cluster: "c",
@@ -61,7 +61,8 @@ func BenchmarkRegistryChange(b *testing.B) {
 	b.Run("one-lease", func(b *testing.B) {
 		for b.Loop() {
 			v.Seq++
-			if err := c.Apply(Delta{Region: "r", Version: v, Upserts: []Record{{Cluster: &Cluster{Name: "c", HealthTerm: v.Seq, SourceError: fmt.Sprint(v.Seq)}}}}, time.Now()); err != nil {
+			cluster := &Cluster{Name: "c", HealthTenure: v.Seq, SourceError: fmt.Sprint(v.Seq)}
+			if err := c.Apply(Delta{Region: "r", Version: v, Upserts: []Record{{Cluster: cluster}}}, time.Now()); err != nil {
 				b.Fatal(err)
 			}
 		}

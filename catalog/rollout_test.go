@@ -124,7 +124,7 @@ func TestActiveBackendAnswersForItsService(t *testing.T) {
 			Service:  canaryName,
 			Endpoint: "a",
 			Health:   Unhealthy,
-			Version:  HealthVersion{Epoch: 1, Term: 256, Seq: 1},
+			Version:  HealthVersion{Epoch: 1, Tenure: 256, Seq: 1},
 		}},
 	}, t0)
 	if got := healthOf(c); !slices.Equal(got, []Health{Unhealthy}) {

@@ -79,7 +79,7 @@ func TestUnexportedBackendInheritsParentIdentities(t *testing.T) {
 		t.Errorf("got identities %v, want those of the parent", got)
 	}
 	// "a" is the only endpoint of the set.
-	failure := HealthChange{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{Epoch: 1, Term: 256, Seq: 1}}
+	failure := HealthChange{Service: canaryName, Endpoint: "a", Health: Unhealthy, Version: HealthVersion{Epoch: 1, Tenure: 256, Seq: 1}}
 	c.ApplyHealth(HealthDelta{Cluster: "w1", Changes: []HealthChange{failure}}, t0)
 	after := c.Service(checkout)
 	if after.Versions[target].Backends[0].Health[0] != Unhealthy || after.Traffic != before.Traffic {

@@ -23,21 +23,21 @@ func (v Version) Compare(o Version) int {
 func (v Version) String() string { return fmt.Sprintf("%d.%d", v.Epoch, v.Seq) }
 
 // HealthVersion orders the health changes of one cluster. Epoch is the epoch of the cluster's
-// region. Term increases whenever the health owner changes. Seq counts the changes within the
-// term.
+// region. Tenure increases whenever the health owner changes. Seq counts the changes within the
+// tenure.
 type HealthVersion struct {
-	Epoch uint64 `json:"epoch"`
-	Term  uint64 `json:"term"`
-	Seq   uint64 `json:"seq"`
+	Epoch  uint64 `json:"epoch"`
+	Tenure uint64 `json:"term"`
+	Seq    uint64 `json:"seq"`
 }
 
-// Compare orders health versions by epoch, term and seq.
+// Compare orders health versions by epoch, tenure and seq.
 func (v HealthVersion) Compare(o HealthVersion) int {
-	return cmp.Or(cmp.Compare(v.Epoch, o.Epoch), cmp.Compare(v.Term, o.Term), cmp.Compare(v.Seq, o.Seq))
+	return cmp.Or(cmp.Compare(v.Epoch, o.Epoch), cmp.Compare(v.Tenure, o.Tenure), cmp.Compare(v.Seq, o.Seq))
 }
 
-// String returns "epoch.term.seq".
-func (v HealthVersion) String() string { return fmt.Sprintf("%d.%d.%d", v.Epoch, v.Term, v.Seq) }
+// String returns "epoch.tenure.seq".
+func (v HealthVersion) String() string { return fmt.Sprintf("%d.%d.%d", v.Epoch, v.Tenure, v.Seq) }
 
 // ObjectVersion orders the writes of a last-writer-wins object: the highest
 // generation wins, then the latest hybrid logical clock, then the region name.

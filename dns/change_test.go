@@ -42,7 +42,7 @@ func TestUnhealthyEndpointLeavesTheAnswersAtOnce(t *testing.T) {
 			Service:  checkoutService,
 			Endpoint: "10.1.0.1",
 			Health:   catalog.Unhealthy,
-			Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1},
+			Version:  catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: 1},
 		}}}, epoch)
 	applyChangesAt(0)
 	if got := addresses(t, s, svc, westClient); slices.Contains(got, "10.1.0.1") || len(got) == 0 {
@@ -354,7 +354,7 @@ func TestServersWithEqualCatalogsGiveEqualAnswers(t *testing.T) {
 		}
 		f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{Service: checkoutService,
 			Endpoint: fmt.Sprintf("10.1.0.%d", 1+i%3), Health: health,
-			Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)}}}}, epoch)
+			Version: catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: uint64(i + 1)}}}}, epoch)
 		applyChangesAt(time.Duration(i) * time.Hour)
 		s.stepRamps(epoch.Add(time.Duration(i)*time.Hour + 30*time.Minute))
 		m := new(mdns.Msg).SetQuestion("_http._tcp."+svc, mdns.TypeSRV)

@@ -32,7 +32,7 @@ func (f *fixture) changeAtRandom(r *rand.Rand, step uint64) {
 		f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{{
 			Service: checkoutService, Endpoint: pick("10.1.0.1", "10.1.0.2", "10.1.0.3"),
 			Health:  []catalog.Health{catalog.Healthy, catalog.Unhealthy}[r.IntN(2)],
-			Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: step + 1},
+			Version: catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: step + 1},
 		}}}, epoch)
 	case 2:
 		f.cat.SetReachability(catalog.Reachability{

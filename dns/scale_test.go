@@ -98,7 +98,7 @@ func (z *scaleFixture) changeHealth() {
 		Service:  key.Service,
 		Endpoint: "0",
 		Health:   health,
-		Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(z.changes)},
+		Version:  catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: uint64(z.changes)},
 	}
 	z.cat.ApplyHealth(catalog.HealthDelta{Cluster: key.Cluster, Changes: []catalog.HealthChange{change}}, epoch)
 	z.update()

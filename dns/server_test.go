@@ -248,7 +248,7 @@ func TestAnswersStayCompleteDuringConcurrentChanges(t *testing.T) {
 				Service:  checkoutService,
 				Endpoint: "10.1.0.1",
 				Health:   health,
-				Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(i + 1)},
+				Version:  catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: uint64(i + 1)},
 			}
 			f.cat.ApplyHealth(catalog.HealthDelta{Cluster: "us-west-1", Changes: []catalog.HealthChange{change}}, epoch)
 			f.upsert("us-west", set("us-west-1", catalog.ServiceName{Namespace: "new", Name: fmt.Sprint("s", i%150)}, ep("10.1.5.1", "a")))

@@ -20,7 +20,7 @@ func TestTheReferenceOfMetricsIsCurrent(t *testing.T) {
 			if m.help == "" {
 				t.Errorf("%s: expected its help text beside its name", m.name)
 			}
-			items[m.name] = manual.Item(m.term(), m.help)
+			items[m.name] = manual.Item(m.heading(), m.help)
 		}
 	}
 	list := ""
@@ -50,16 +50,16 @@ type metric struct {
 	labels  []string
 }
 
-// term returns the name with the labels, and the type unless the name implies it.
-func (m metric) term() string {
-	term := "`" + m.name + "`"
+// heading returns the name with the labels, and the type unless the name implies it.
+func (m metric) heading() string {
+	heading := "`" + m.name + "`"
 	if len(m.labels) > 0 {
-		term = "`" + m.name + "{" + strings.Join(m.labels, ", ") + "}`"
+		heading = "`" + m.name + "{" + strings.Join(m.labels, ", ") + "}`"
 	}
 	if m.kind() != manual.ImpliedType(m.name) {
-		term += " (" + m.kind() + ")"
+		heading += " (" + m.kind() + ")"
 	}
-	return term
+	return heading
 }
 
 // kind follows from the options, or else from Prometheus's conventions for names.

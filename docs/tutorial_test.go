@@ -119,19 +119,19 @@ type terminal struct {
 	jobs []*exec.Cmd
 }
 
-func (term *terminal) command(ctx context.Context, line string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "sh", "-c", term.exports+line)
-	cmd.Dir = term.dir
-	cmd.Env = append(os.Environ(), "PATH="+term.programDir+":"+os.Getenv("PATH"))
+func (shell *terminal) command(ctx context.Context, line string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "sh", "-c", shell.exports+line)
+	cmd.Dir = shell.dir
+	cmd.Env = append(os.Environ(), "PATH="+shell.programDir+":"+os.Getenv("PATH"))
 	cmd.WaitDelay = 30 * time.Second
 	return cmd
 }
 
 // run runs a step once, and compares the result with the page.
-func (term *terminal) run(ctx context.Context, step tutorialStep) error {
+func (shell *terminal) run(ctx context.Context, step tutorialStep) error {
 	ctx, cancel := context.WithTimeout(ctx, 90*time.Second)
 	defer cancel()
-	cmd := term.command(ctx, step.command)
+	cmd := shell.command(ctx, step.command)
 	output, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != step.exitCode() || !step.matches(string(output)) {
 		return fmt.Errorf("$ %s\nexpected exit code %d and\n%s\nfound %v and\n%s", step.command, step.exitCode(), step.output, err, output)
@@ -140,20 +140,20 @@ func (term *terminal) run(ctx context.Context, step tutorialStep) error {
 }
 
 // start runs the line until the test ends, and returns its output once that contains ready.
-func (term *terminal) start(t *testing.T, line, ready string) (output string) {
+func (shell *terminal) start(t *testing.T, line, ready string) (output string) {
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "output.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := term.command(t.Context(), "exec "+line)
+	cmd := shell.command(t.Context(), "exec "+line)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	if err := errors.Join(cmd.Start(), log.Close()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // the error is that of the canceled context
-	term.jobs = append(term.jobs, cmd)
+	shell.jobs = append(shell.jobs, cmd)
 	await.Until(t, time.Minute, line+" to be ready", func() error {
 		output = page(t, log.Name())
 		if !strings.Contains(output, ready) {
@@ -176,8 +176,8 @@ func fromGuide(t *testing.T, guide string) *strings.Replacer {
 }
 
 // tryGateway runs the commands that the demo prints for its ingress gateway, except the one that fails endpoints.
-func (term *terminal) tryGateway(t *testing.T) {
-	guide := page(t, filepath.Join(term.dir, "demo", "guide.txt"))
+func (shell *terminal) tryGateway(t *testing.T) {
+	guide := page(t, filepath.Join(shell.dir, "demo", "guide.txt"))
 	commands := regexp.MustCompile(`ingress gateway of us-west.*\n(.*)\n.*\n(.*)\n(.*)\n`).FindStringSubmatch(guide)
 	if commands == nil {
 		t.Fatalf("expected commands for the gateway, found\n%s", guide)
@@ -185,7 +185,7 @@ func (term *terminal) tryGateway(t *testing.T) {
 	export := regexp.MustCompile(`export FEDERATOR_SOCKET=.*\n`).FindString(guide)
 	await.Until(t, time.Minute, "the gateway to answer", func() error {
 		for i, want := range []string{"us-west", "Accepted", "shop/checkout"} {
-			output, err := term.command(t.Context(), export+commands[i+1]).CombinedOutput()
+			output, err := shell.command(t.Context(), export+commands[i+1]).CombinedOutput()
 			if err != nil || !strings.Contains(string(output), want) {
 				return fmt.Errorf("$ %s\nexpected %q, found %v and\n%s", commands[i+1], want, err, output)
 			}
@@ -215,33 +215,33 @@ func followTutorial(t *testing.T, path, programDir string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	term := &terminal{dir: dir, programDir: programDir}
-	guide := term.start(t, blocks(page(t, path), "sh")[0], "Press Ctrl-C")
+	shell := &terminal{dir: dir, programDir: programDir}
+	guide := shell.start(t, blocks(page(t, path), "sh")[0], "Press Ctrl-C")
 	own := fromGuide(t, guide)
-	term.tryGateway(t)
-	term.jobs = nil // those run in other terminals
+	shell.tryGateway(t)
+	shell.jobs = nil // those run in other terminals
 	for _, step := range steps {
 		step.command = strings.TrimPrefix(own.Replace(step.command), "sudo ")
 		switch {
 		case os.Geteuid() != 0 && strings.Contains(step.command+step.output, "/hello"):
 			t.Logf("left out, because it needs root: %s", step.command)
 		case strings.Contains(step.command, "http.server"):
-			term.start(t, strings.TrimSuffix(step.command, " &"), "msg=registered")
+			shell.start(t, strings.TrimSuffix(step.command, " &"), "msg=registered")
 		case strings.HasSuffix(step.command, " &"):
-			term.start(t, strings.TrimSuffix(step.command, " &"), strings.TrimSpace(step.output))
+			shell.start(t, strings.TrimSuffix(step.command, " &"), strings.TrimSpace(step.output))
 		case step.command == "kill $(jobs -p)":
-			for _, job := range term.jobs {
+			for _, job := range shell.jobs {
 				must.OK(t, job.Process.Signal(syscall.SIGTERM))
 			}
-			for _, job := range term.jobs {
+			for _, job := range shell.jobs {
 				_ = job.Wait() // the client ends by the signal
 			}
 		case strings.HasPrefix(step.command, "export "):
-			term.exports += step.command + "\n"
+			shell.exports += step.command + "\n"
 		case readOnly.MatchString(step.command):
-			await.Until(t, time.Minute, "the output that the tutorial shows", func() error { return term.run(t.Context(), step) })
+			await.Until(t, time.Minute, "the output that the tutorial shows", func() error { return shell.run(t.Context(), step) })
 		default:
-			if err := term.run(t.Context(), step); err != nil {
+			if err := shell.run(t.Context(), step); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -33,8 +33,8 @@ var (
 	codePaused            = problem.Installation.Declare("paused", problem.Error|problem.Warning, "Replicas are scaled to zero")
 	codeReplicas          = problem.Installation.Declare("replicas", problem.Error|problem.Warning, "Too few replicas are ready",
 		problem.Follows(problem.OfSubject("pod")))
-	codePod         = problem.Installation.Declare("pod", problem.Error, "Replica's pod is not ready")
-	codeAgentSilent = problem.Installation.Declare("agent-silent", problem.Error, "No replica responds",
+	codePod           = problem.Installation.Declare("pod", problem.Error, "Replica's pod is not ready")
+	codeAgentNoAnswer = problem.Installation.Declare("agent-silent", problem.Error, "No replica responds",
 		problem.Follows(problem.OfSubject("pod", "paused", "replicas")))
 	codeAgentNotReady      = problem.Installation.Declare("agent-not-ready", problem.Error, "Replica is not ready")
 	codeNoDisruptionBudget = problem.Installation.Declare("no-disruption-budget", problem.Warning, "PodDisruptionBudget is missing")
@@ -273,8 +273,8 @@ func (f *Facts) examinePods(l *problemList) {
 				"see "+f.at().KubectlInNamespace("describe pod "+p.Name)+" and "+f.at().KubectlInNamespace("logs "+p.Name))
 		}
 	}
-	if f.Agent == nil && f.Silent != "" {
-		l.note(severe, codeAgentSilent, "a replica that answers", f.Silent,
+	if f.Agent == nil && f.NoAnswer != "" {
+		l.note(severe, codeAgentNoAnswer, "a replica that answers", f.NoAnswer,
 			"see the problems of the pods above; connecting to a replica requires the permission to create pods/exec")
 	}
 }

@@ -91,9 +91,9 @@ type Facts struct {
 	// DNS describes the cluster's DNS server.
 	DNS DNSFacts
 
-	// Agent is a replica's status. It is nil if no replica responds, and Silent then says why.
-	Agent  *pb.StatusResponse
-	Silent string
+	// Agent is a replica's status. It is nil if no replica responds, and NoAnswer then says why.
+	Agent    *pb.StatusResponse
+	NoAnswer string
 
 	// members are the replicas of all regions, as that replica knows them.
 	members []*pb.Member

@@ -227,7 +227,7 @@ func MayInstall(f *Facts, region, cluster, trustDomain, recipient string) error 
 		return fmt.Errorf("context %s: the replicas do not respond (%s), so they may already belong to a trust domain, "+
 			"and %s would be a second one; find the cause with %s, and start them with %s; "+
 			"to discard the installation and its data instead, remove the cluster (%s, or, if it is the only cluster, kubectl delete namespace %s)",
-			f.Context, cmp.Or(f.Silent, "the cause is unknown"), trustDomain, f.at().Federator("check", ""),
+			f.Context, cmp.Or(f.NoAnswer, "the cause is unknown"), trustDomain, f.at().Federator("check", ""),
 			f.at().Federator("install", "without --trust-domain and the key"), f.at().Federator("unlink", "--from CLUSTER --uninstall"), f.Namespace)
 	case f.Founding != "" && recipient != strings.TrimSpace(f.Recipient):
 		return f.wrongKeyError(recipient)

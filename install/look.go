@@ -315,7 +315,7 @@ func (f *Facts) lookAtReplicas(ctx context.Context, c *laptop.Cluster) {
 	f.ingress.LookAtController(ctx, c)
 	pods, err := c.Pods(ctx)
 	if err != nil {
-		f.Silent = err.Error() // why no replica responds
+		f.NoAnswer = err.Error() // why no replica responds
 		return
 	}
 	for i := range pods {
@@ -333,7 +333,7 @@ func (f *Facts) lookAtLease(ctx context.Context, c *laptop.Cluster) {
 func (f *Facts) askReplica(ctx context.Context, c *laptop.Cluster) {
 	agent, err := c.Agent(ctx)
 	if err != nil {
-		f.Silent = err.Error()
+		f.NoAnswer = err.Error()
 		return
 	}
 	defer agent.Close()
@@ -343,7 +343,7 @@ func (f *Facts) askReplica(ctx context.Context, c *laptop.Cluster) {
 		members, err = client.Members(ctx, &pb.MembersRequest{})
 	}
 	if err != nil {
-		f.Agent, f.Silent = nil, err.Error()
+		f.Agent, f.NoAnswer = nil, err.Error()
 	}
 	f.members = members.GetMembers()
 }

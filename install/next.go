@@ -92,7 +92,7 @@ func nextForToken(joining, to *Facts, now time.Time) (step, string) {
 	case joining.Waits && to.Agent != nil && (first == nil || first.Running):
 		return stepInvite, "pod " + firstPod + " of " + joining.Context + " waits for a token"
 	case to.Agent == nil:
-		return stepWait, to.Context + ": a replica that answers: " + to.Silent // Silent says why no replica responds
+		return stepWait, to.Context + ": a replica that answers: " + to.NoAnswer // NoAnswer says why no replica responds
 	}
 	return stepWait, fmt.Sprintf("%s: pod %s to start: %s", joining.Context, firstPod, cmp.Or(podList(joining.Pods).firstPodStatus(), "it has not reported a status yet"))
 }

@@ -24,7 +24,7 @@ func TestJoinNextStep(t *testing.T) {
 	tokenValidFor := func(expires time.Duration) *JoinSecret {
 		return &JoinSecret{TrustDomain: "acme.example", Expose: "hostport", Expires: now.Add(expires)}
 	}
-	// Facts.Waits is true while the first pod asks for a token, and Facts.Silent says why no replica responds. Pod.Says is the pod's
+	// Facts.Waits is true while the first pod asks for a token, and Facts.NoAnswer says why no replica responds. Pod.Says is the pod's
 	// latest log message, and Pod.Trouble is the reason that Kubernetes gives.
 	for name, test := range map[string]struct {
 		joining, to *Facts
@@ -77,7 +77,7 @@ func TestJoinNextStep(t *testing.T) {
 			joining: waitingCluster("b"),
 			to: func() *Facts {
 				f := cluster("a")
-				f.Silent = "gone"
+				f.NoAnswer = "gone"
 				return f
 			}(),
 			want: stepWait,

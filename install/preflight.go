@@ -87,8 +87,8 @@ func (f *Facts) examineInviter(l *problemList) {
 	case !f.Installed:
 		l.note(severe, codeNotInstalled, "StatefulSet federator in namespace "+f.Namespace, "none",
 			"create the federation there first: "+f.at().Federator("install", "--trust-domain NAME --recovery-key-file FILE"))
-	case f.Agent == nil: // no replica has returned its status, and f.Silent says why
-		l.note(severe, codeAgentSilent, "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.Silent), f.at().Federator("check", ""))
+	case f.Agent == nil: // no replica has returned its status, and f.NoAnswer says why
+		l.note(severe, codeAgentNoAnswer, "a replica that answers", cmp.Or(podList(f.Pods).firstStuck(), f.NoAnswer), f.at().Federator("check", ""))
 	case !f.Agent.GetReady():
 		l.note(severe, codeAgentNotReady, "a replica that is ready", "it waits for "+strings.Join(f.Agent.GetWaitingFor(), "; "), f.at().Federator("check", ""))
 	case f.Ready < f.Replicas:

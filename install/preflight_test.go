@@ -60,7 +60,7 @@ func waitingCluster(name string) *Facts {
 	f := cluster(name)
 	f.Ready = 0
 	f.Waits = true
-	f.Silent = "no agent answers on the socket"
+	f.NoAnswer = "no agent answers on the socket"
 	f.Pods = []Pod{{Name: firstPod, Running: true, Says: "the Secret with a token"}}
 	return f
 }
@@ -141,7 +141,7 @@ func TestPreflightProblems(t *testing.T) {
 			want:   []string{"error not-installed"},
 		},
 		"no replica of the member responds": {
-			change: func(_, to *Facts, _ *Wanted) { to.Agent, to.Silent = nil, "no" },
+			change: func(_, to *Facts, _ *Wanted) { to.Agent, to.NoAnswer = nil, "no" },
 			want:   []string{"error agent-silent"},
 		},
 		"no replica of the member is ready": {
@@ -362,7 +362,7 @@ func TestExamineProblems(t *testing.T) {
 			change: func(f *Facts) {
 				f.Ready = 0
 				f.Agent = nil
-				f.Silent = "no agent answers"
+				f.NoAnswer = "no agent answers"
 				f.Pods = []Pod{{Name: firstPod, Says: "a token"}}
 			},
 			want: []string{"error replicas", "error pod", "error agent-silent"},
@@ -371,7 +371,7 @@ func TestExamineProblems(t *testing.T) {
 			change: func(f *Facts) {
 				f.Ready = 0
 				f.Agent = nil
-				f.Silent = "no pods"
+				f.NoAnswer = "no pods"
 			},
 			want: []string{"error replicas", "error agent-silent"},
 		},
@@ -453,7 +453,7 @@ func TestMayInstallRefusesConflictingInstallation(t *testing.T) {
 	// unresponsive makes it a cluster that has joined (Ran), but none of whose three replicas responds.
 	unresponsive := func(f *Facts, pods ...Pod) {
 		f.Agent = nil
-		f.Silent = "no agent answers on the socket"
+		f.NoAnswer = "no agent answers on the socket"
 		f.Ready = 0
 		f.Replicas = 3
 		f.Ran = true

@@ -90,7 +90,7 @@ func (u *Uninstall) blockers(f *Facts, outside []string) []*pb.Problem {
 		out.note(severe, codeOthers, expected, "its region also has the replicas "+brief.List(outside, installed.MaxNamed),
 			"pass --from with another cluster of the region; or remove its replicas on machines first, with federator leave NAME")
 	case f.Installed && f.Agent == nil && !neverJoined && !u.Force:
-		out.note(severe, codeLinked, expected, strings.TrimSuffix("no replica answers, so it may be linked: "+f.Silent, ": "),
+		out.note(severe, codeLinked, expected, strings.TrimSuffix("no replica answers, so it may be linked: "+f.NoAnswer, ": "),
 			"pass --from with the context of a cluster that stays, or --force if there is none")
 	}
 	f.warnOfDependents(out)

@@ -145,7 +145,7 @@ func (l *unlinkState) problems() []*pb.Problem {
 func (l *unlinkState) next() (unlinkStep, string) {
 	from, leaving := l.from, l.cluster
 	if from.Agent == nil {
-		return unlinkWait, from.Context + ": a replica that answers: " + from.Silent + from.Unreachable // the errors of replica and API server
+		return unlinkWait, from.Context + ": a replica that answers: " + from.NoAnswer + from.Unreachable // the errors of replica and API server
 	}
 	if leaving != nil && leaving.Unreachable != "" { // its state is unknown, so do not assume that it is empty
 		return unlinkWait, leaving.Context + ": the API server: " + leaving.Unreachable

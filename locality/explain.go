@@ -64,8 +64,8 @@ func Explain(res Resolution) []Step {
 // is for people, and may change.
 func Remarks(res Resolution) []string {
 	e := explainer{res: res}
-	if terms := e.policyTerms(); terms != "" {
-		e.addStep(StepContext, "", "policy %s%s%s", res.Policy, e.policyOrigin(), terms)
+	if settings := e.policySettings(); settings != "" {
+		e.addStep(StepContext, "", "policy %s%s%s", res.Policy, e.policyOrigin(), settings)
 	}
 	if s := e.res.in.Service; s != nil && s.Primary != nil {
 		e.addStep(StepContext, s.Primary.Serving, "the service has one writer, so only the servers that pass their check in its primary region "+
@@ -120,7 +120,7 @@ func (e *explainer) context() {
 	if e.res.Policy == "" {
 		e.addStep(StepContext, "", "no policy applies, so the built-in defaults are used")
 	} else {
-		e.addStep(StepContext, "", "policy %s%s applies%s", e.res.Policy, e.policyOrigin(), e.policyTerms())
+		e.addStep(StepContext, "", "policy %s%s applies%s", e.res.Policy, e.policyOrigin(), e.policySettings())
 	}
 	e.pinAndIsolation()
 	if d := e.res.Drill; d != nil {
@@ -148,10 +148,10 @@ func (e *explainer) policyOrigin() string {
 	return fmt.Sprintf(" (ResolutionPolicy %s of cluster %s)", o.Name, o.Cluster)
 }
 
-func (e *explainer) policyTerms() string {
+func (e *explainer) policySettings() string {
 	p := e.policy()
-	var terms []string
-	add := func(format string, args ...any) { terms = append(terms, fmt.Sprintf(format, args...)) }
+	var settings []string
+	add := func(format string, args ...any) { settings = append(settings, fmt.Sprintf(format, args...)) }
 	if order, ok := p.RegionOrderFrom[e.res.Client.Region]; ok {
 		add("region order from %s: %s", e.res.Client.Region, strings.Join(order, ", "))
 	} else if len(p.RegionOrder) > 0 {
@@ -163,7 +163,7 @@ func (e *explainer) policyTerms() string {
 	if len(p.Weights) > 0 {
 		add("weights %s", weightList(p.Weights))
 	}
-	terms = append(terms, sharingTerms(p)...)
+	settings = append(settings, sharingSettings(p)...)
 	if len(p.FailoverRegions) > 0 {
 		add("only %s may serve", strings.Join(p.FailoverRegions, ", "))
 	}
@@ -185,10 +185,10 @@ func (e *explainer) policyTerms() string {
 	if _, hasDefault := e.conditions().Policies[catalog.DefaultPolicy]; hasDefault && p.Inherit != nil && *p.Inherit {
 		add("its unset fields come from policy default")
 	}
-	if len(terms) == 0 {
+	if len(settings) == 0 {
 		return ""
 	}
-	return ": " + strings.Join(terms, "; ")
+	return ": " + strings.Join(settings, "; ")
 }
 
 // weightList writes weights as "eu-central 10, us-west 90".

@@ -80,16 +80,16 @@ func (r *Resolution) weightOf(other *Locality) uint32 {
 	return 0
 }
 
-// sharingTerms lists what a policy sets about groups and capacity.
-func sharingTerms(p catalog.Policy) (terms []string) {
+// sharingSettings lists what a policy sets about groups and capacity.
+func sharingSettings(p catalog.Policy) (settings []string) {
 	for _, group := range p.RegionGroups {
-		terms = append(terms, strings.Join(group, ", ")+" share a priority")
+		settings = append(settings, strings.Join(group, ", ")+" share a priority")
 	}
 	if p.SpreadWithin != nil {
-		terms = append(terms, fmt.Sprintf("regions within %s of the nearest share a priority", time.Duration(*p.SpreadWithin)))
+		settings = append(settings, fmt.Sprintf("regions within %s of the nearest share a priority", time.Duration(*p.SpreadWithin)))
 	}
 	if p.Capacity != nil {
-		terms = append(terms, fmt.Sprintf("capacity %d requests/s for each endpoint", p.Capacity.RequestsPerEndpoint))
+		settings = append(settings, fmt.Sprintf("capacity %d requests/s for each endpoint", p.Capacity.RequestsPerEndpoint))
 	}
-	return terms
+	return settings
 }

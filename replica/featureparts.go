@@ -121,7 +121,8 @@ func (r *featureParts) openFailover() error {
 	if err != nil {
 		return err
 	}
-	r.isolation = &drillrun.Isolation{Region: r.info.Replica.Region, Catalog: r.catalog, Gate: r.peers.Dialer.Gate, Log: r.log, Metrics: metrics}
+	r.isolation = &drillrun.Isolation{Region: r.info.Replica.Region, Catalog: r.catalog, Firewall: r.peers.Dialer.Firewall,
+		Log: r.log, Metrics: metrics}
 	const noPreviousDrill = ""
 	r.isolation.CutOff(noPreviousDrill) // blocks the other regions again if the cache shows a running isolation drill
 	r.calls = &callgraph.Service{

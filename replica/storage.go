@@ -56,7 +56,7 @@ func (r *storage) openPort(ctx context.Context) (err error) {
 		return err
 	}
 	r.port, err = port.ListenContext(ctx, port.Options{Address: address, TLS: r.tls(), Protocols: r.protocols(),
-		Guard: r.guard, Gate: r.peers.Dialer.Gate, Log: r.log, Metrics: r.metrics})
+		Guard: r.guard, Firewall: r.peers.Dialer.Firewall, Log: r.log, Metrics: r.metrics})
 	if err != nil {
 		return addresses.Occupied(err, interfaces.HolderOf) // says what holds the port, if it is in use
 	}

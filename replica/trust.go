@@ -155,7 +155,8 @@ func (r *trust) openIdentity(ctx context.Context) (err error) {
 	}
 	r.clock = clock.New(r.info.Replica.Region, r.wallClock, r.lateGossip.clocks)
 	r.guard = identity.NewGuard(r.verifier) // closes the connections of peers that are revoked later
-	r.peers = membership.NewPeers(r.info.TrustDomain, &port.Dialer{Guard: r.guard, Gate: &port.Gate{}, TLS: r.tls()}, r.members.InnerAddress)
+	dialer := &port.Dialer{Guard: r.guard, Firewall: &port.Firewall{}, TLS: r.tls()}
+	r.peers = membership.NewPeers(r.info.TrustDomain, dialer, r.members.InnerAddress)
 	r.peers.Network = sockets.From(ctx)
 	r.onClose(func() error {
 		r.peers.Close()

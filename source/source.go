@@ -36,18 +36,18 @@ type Update struct {
 	// Additions and changes apply. Removals wait for an Update that is not unfinished; see
 	// [Outlast].
 	Unfinished bool
-	// Silent explains to an operator why a readable source has no list of services. Sets is then
+	// NoServices explains to an operator why a readable source has no list of services. Sets is then
 	// nil, and the published services stay. Prefixes still applies.
-	Silent string
+	NoServices string
 	// Err explains to an operator why the source cannot be read. Sets and Prefixes are then nil,
 	// and the published state stays.
 	Err error
-	// StaleSince is when Err, Silent or Unlisted was first set. It is zero if none of them is.
+	// StaleSince is when Err, NoServices or Unlisted was first set. It is zero if none of them is.
 	StaleSince time.Time
 }
 
 // SaysServices reports whether Sets is valid.
-func (u *Update) SaysServices() bool { return u.Err == nil && u.Silent == "" }
+func (u *Update) SaysServices() bool { return u.Err == nil && u.NoServices == "" }
 
 // Find returns where the set of a service is, or would be, among sets that are
 // ordered by service, and whether it is there.

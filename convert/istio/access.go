@@ -75,14 +75,14 @@ func (m *meshAccess) survey(p *authorization) bool {
 		m.warn(p.source.root, "its rules are left out for sidecars, because it selects no Service of the input; "+
 			"add the Services or gateways, and their workloads")
 	}
-	if p.dryRun || p.denies && p.terms == nil {
+	if p.dryRun || p.denies && p.alternatives == nil {
 		return true
 	}
 	for _, s := range services {
 		m.governing[s] = append(m.governing[s], p)
 	}
 	m.noteIdentities(p, services)
-	deniesPorts := p.denies && slices.ContainsFunc(p.terms, func(t term) bool { return t.has("ports") })
+	deniesPorts := p.denies && slices.ContainsFunc(p.alternatives, func(t alternative) bool { return t.has("ports") })
 	if p.selector == nil && !deniesPorts && (p.isWide() || len(services) == len(p.targets) || len(p.users) > 0) {
 		return true
 	}
@@ -117,7 +117,7 @@ func (m *meshAccess) convert(p *authorization, all []*authorization) {
 		own[i].waits = m.waits(p, s)
 	}
 	needsCopy := func(i int) bool { return generalWaits && !own[i].waits }
-	for _, t := range p.terms {
+	for _, t := range p.alternatives {
 		cl, matches := m.clauseOf(t, p.denies)
 		if !matches || !m.spend(len(services)*20) {
 			continue
@@ -162,7 +162,7 @@ func (m *meshAccess) warnOfClause(p *authorization, cl clause, services []*servi
 	for _, other := range all {
 		overlaps := other.isWide() && p.isWide() && (other.reaches(p.source.name.Namespace) || p.everywhere) ||
 			slices.ContainsFunc(services, other.governs)
-		if m.spend(len(services)) && !other.denies && overlaps && len(other.terms) > 0 && (other != p || len(p.terms) > 1) {
+		if m.spend(len(services)) && !other.denies && overlaps && len(other.alternatives) > 0 && (other != p || len(p.alternatives) > 1) {
 			m.warn(cl.node, "its notPaths and notMethods become deny rules, which also override the other allow rules; "+
 				"check that none needs those requests")
 		}
@@ -195,7 +195,7 @@ func (m *meshAccess) close(namespace string, policies []*authorization) {
 	open := make([]targeted, len(services))
 	for i, s := range services {
 		open[i].waits = waits
-		m.addFor(&open[i].Policy, clause{term: term{node: from.root}}, false, s, false)
+		m.addFor(&open[i].Policy, clause{alternative: alternative{node: from.root}}, false, s, false)
 	}
 	m.writeTargeted(from, "unrestricted", services, open)
 }

@@ -11,18 +11,18 @@ import (
 	"github.com/federator/federator/internal/lists"
 )
 
-// clause is a term in federator's words, without its ports. A nil list matches everything.
+// clause is an alternative in federator's words, without its ports. A nil list matches everything.
 type clause struct {
-	term
+	alternative
 	callers, exceptCallers, methods, paths []string
 	// exceptMethods and exceptPaths occur only in a clause that allows.
 	exceptMethods, exceptPaths []string
 }
 
-// clauseOf converts a term. If it denies, the clause matches at least its requests, and otherwise at most. It returns
+// clauseOf converts an alternative. If it denies, the clause matches at least its requests, and otherwise at most. It returns
 // false if the clause matches nothing.
-func (c *conversion) clauseOf(t term, denies bool) (cl clause, matches bool) {
-	cl.term = t
+func (c *conversion) clauseOf(t alternative, denies bool) (cl clause, matches bool) {
+	cl.alternative = t
 	matches = true
 	for _, con := range t.constraints {
 		switch {
@@ -97,8 +97,8 @@ func (c *conversion) approximate(con constraint, denies bool, convert func(const
 	return all
 }
 
-// selectedPorts returns the ports of a Service on which Istio applies a term, apart from its protocols. Istio names the pod's port.
-func (c *conversion) selectedPorts(t term, denies bool, s *service) []corev1.ServicePort {
+// selectedPorts returns the ports of a Service on which Istio applies an alternative, apart from its protocols. Istio names the pod's port.
+func (c *conversion) selectedPorts(t alternative, denies bool, s *service) []corev1.ServicePort {
 	atWaypoint := t.has("ports") && cmp.Or(t.node.source.spec().get("targetRefs"), t.node.source.spec().get("targetRef")) != nil
 	return slices.DeleteFunc(slices.Clone(s.ports), func(port corev1.ServicePort) bool {
 		numbers := s.podPorts(port)
@@ -117,7 +117,7 @@ func (c *conversion) selectedPorts(t term, denies bool, s *service) []corev1.Ser
 	})
 }
 
-func (t term) acceptsPort(number uint16) bool {
+func (t alternative) acceptsPort(number uint16) bool {
 	isNumber := func(value string) bool {
 		parsed, err := strconv.ParseUint(value, 10, 16)
 		return err == nil && uint16(parsed) == number
@@ -146,7 +146,7 @@ func (cl clause) isGeneral(denies bool, services []*service) bool {
 // addFor adds a clause to the policy of one Service. If the clause is also in a general policy, it adds only the rest.
 func (c *conversion) addFor(p *access.Policy, cl clause, denies bool, s *service, isInGeneral bool) {
 	var readable, opaque []uint32
-	for _, port := range c.selectedPorts(cl.term, denies, s) {
+	for _, port := range c.selectedPorts(cl.alternative, denies, s) {
 		if isOpaque(port) && (cl.methods != nil || cl.paths != nil) {
 			opaque = append(opaque, uint32(port.Port))
 		} else {
@@ -155,7 +155,7 @@ func (c *conversion) addFor(p *access.Policy, cl clause, denies bool, s *service
 	}
 	// Istio drops the conditions of HTTP from a rule that denies on another port.
 	if denies && opaque != nil {
-		c.addClause(p, clause{term: cl.term, callers: cl.callers, exceptCallers: cl.exceptCallers}, true, opaque)
+		c.addClause(p, clause{alternative: cl.alternative, callers: cl.callers, exceptCallers: cl.exceptCallers}, true, opaque)
 	}
 	switch {
 	case readable == nil || isInGeneral:

@@ -17,12 +17,12 @@ type authorization struct {
 	// provider is the name of that server.
 	provider *node
 	dryRun   bool
-	// terms are alternatives.
-	terms []term
+	// A request matches if it meets one of the alternatives.
+	alternatives []alternative
 }
 
-// term is one source of a rule with one of its operations. A request must meet all its constraints.
-type term struct {
+// alternative is one source of a rule with one of its operations. A request must meet all its constraints.
+type alternative struct {
 	node        *node
 	constraints []constraint
 }
@@ -95,24 +95,24 @@ func (c *conversion) readAuthorizations() (all []*authorization) {
 			p.provider.text()
 		}
 		rules := spec.get("rules")
-		p.terms = lists.FlatMap(rules.items(), c.readTerms)
+		p.alternatives = lists.FlatMap(rules.items(), c.readAlternatives)
 		// A misspelled field may have been the action, the selector or the rules.
 		if s.hasUnreadValue() {
 			c.warn(s.root, "it denies every request, because a part of it cannot be read; correct it")
 			p.denies = true
 			p.provider = nil
-			p.terms = []term{{node: s.root}}
+			p.alternatives = []alternative{{node: s.root}}
 		}
 		all = append(all, p)
 	}
 	return all
 }
 
-func (c *conversion) readTerms(rule *node) (terms []term) {
+func (c *conversion) readAlternatives(rule *node) (alternatives []alternative) {
 	if !rule.is(objectShape, "a rule") {
 		return nil
 	}
-	alternatives := func(list, part string, keys []string) (all [][]constraint) {
+	readList := func(list, part string, keys []string) (all [][]constraint) {
 		for _, item := range rule.get(list).items() {
 			var constraints []constraint
 			for _, key := range keys {
@@ -136,8 +136,8 @@ func (c *conversion) readTerms(rule *node) (terms []term) {
 		}
 		conditions = appendConstraints(conditions, key, n.get("values"), n.get("notValues"))
 	}
-	operations := alternatives("to", "operation", operationKeys)
-	sources := alternatives("from", "source", sourceKeys)
+	operations := readList("to", "operation", operationKeys)
+	sources := readList("from", "source", sourceKeys)
 	if unread := rule.firstUnread(); unread != nil {
 		conditions = append(conditions, constraint{node: unread, key: unreadable})
 		c.reportUnread(rule, "AuthorizationPolicy", "rules")
@@ -145,11 +145,11 @@ func (c *conversion) readTerms(rule *node) (terms []term) {
 	for _, source := range sources {
 		for _, operation := range operations {
 			if c.spend(10_000) {
-				terms = append(terms, term{rule, slices.Concat(source, operation, conditions)})
+				alternatives = append(alternatives, alternative{rule, slices.Concat(source, operation, conditions)})
 			}
 		}
 	}
-	return terms
+	return alternatives
 }
 
 func appendConstraints(all []constraint, key string, values, notValues *node) []constraint {
@@ -162,9 +162,9 @@ func appendConstraints(all []constraint, key string, values, notValues *node) []
 	return all
 }
 
-func (t term) has(keys ...string) bool {
+func (t alternative) has(keys ...string) bool {
 	return slices.ContainsFunc(t.constraints, func(con constraint) bool { return slices.Contains(keys, con.key) })
 }
 
-// readsHTTP reports whether the term has a constraint that Istio can check only for HTTP.
-func (t term) readsHTTP() bool { return t.has("methods", "paths", "hosts") }
+// readsHTTP reports whether the alternative has a constraint that Istio can check only for HTTP.
+func (t alternative) readsHTTP() bool { return t.has("methods", "paths", "hosts") }

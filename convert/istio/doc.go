@@ -4,7 +4,7 @@
 //	            ├─> DestinationRules ─┐
 //	            ├─> VirtualServices ──┼─> one table for each host and port ──> order, proof ──> routes
 //	            ├─> Gateways ─────────┘
-//	            └─> security policies ──> terms ──> AccessPolicies, EdgePolicies, mTLS
+//	            └─> security policies ──> alternatives ──> AccessPolicies, EdgePolicies, mTLS
 //
 // It keeps three promises.
 //

@@ -23,7 +23,7 @@ type edge struct {
 	issuers []*requestAuthentication
 	// policies are enforced here, and routed by the rules of the Gateway.
 	policies []*authorization
-	routed   []routedTerm
+	routed   []routedAlternative
 	// from is the first object that restricts the gateway.
 	from   *source
 	policy edgepolicy.Policy
@@ -182,8 +182,8 @@ func (e *edge) refuseAll(n *node, reason string) {
 }
 
 // withoutPeers removes the constraints on a mesh identity, which the clients of a gateway lack. It returns false if the
-// term then matches nothing. With client certificates they have an identity, and the constraints stay.
-func (e *edge) withoutPeers(t term) (rest []constraint, matches bool) {
+// alternative then matches nothing. With client certificates they have an identity, and the constraints stay.
+func (e *edge) withoutPeers(t alternative) (rest []constraint, matches bool) {
 	for _, con := range t.constraints {
 		isPeer := slices.Contains(callerKeys, con.key)
 		switch {
@@ -202,7 +202,7 @@ func (e *edge) withoutPeers(t term) (rest []constraint, matches bool) {
 const edgeAdvice = "an EdgePolicy checks only addresses and tokens; attach one to the rules that need it, or ask a server with externalAuth"
 
 func (e *edge) deny(p *authorization) {
-	for _, t := range p.terms {
+	for _, t := range p.alternatives {
 		constraints, matches := e.withoutPeers(t)
 		if !matches {
 			continue
@@ -253,28 +253,28 @@ func (e *edge) requireClaims(claims []edgepolicy.ClaimRule) {
 	}
 }
 
-// allow converts all terms if they list only networks, and otherwise the first that it can.
+// allow converts all alternatives if they list only networks, and otherwise the first that it can.
 func (e *edge) allow(policies []*authorization) {
-	var terms []term
+	var alternatives []alternative
 	for _, p := range policies {
-		for _, t := range p.terms {
+		for _, t := range p.alternatives {
 			constraints, matches := e.withoutPeers(t)
 			if matches && len(constraints) == 0 {
 				return
 			}
 			if matches {
-				terms = append(terms, term{t.node, constraints})
+				alternatives = append(alternatives, alternative{t.node, constraints})
 			}
 		}
 	}
-	if terms == nil {
+	if alternatives == nil {
 		e.note(policies[0].source.root, "%s refuses every request, as in Istio, because no rule allows its clients", e.subject())
 		e.denied = append(e.denied, everyClient()...)
 		return
 	}
 	var union []string
 	chosen := false
-	for _, t := range e.widest(terms) {
+	for _, t := range e.widest(alternatives) {
 		networks, isAddress := e.networksOf(t.constraints[0])
 		switch {
 		case isAddress && len(t.constraints) == 1 && !t.constraints[0].negated && !chosen:
@@ -293,8 +293,8 @@ func (e *edge) allow(policies []*authorization) {
 }
 
 // widest removes the alternatives whose requests another one allows too, and joins those that list values of one claim.
-func (e *edge) widest(terms []term) (kept []term) {
-	for _, t := range terms {
+func (e *edge) widest(alternatives []alternative) (kept []alternative) {
+	for _, t := range alternatives {
 		if i := slices.IndexFunc(kept, t.hasSameClaim); i >= 0 {
 			joined := kept[i].constraints[0]
 			joined.values = sortedSet(slices.Concat(joined.values, t.constraints[0].values))
@@ -304,19 +304,19 @@ func (e *edge) widest(terms []term) (kept []term) {
 			}
 		}
 		if e.spend(10*len(kept)) && !slices.ContainsFunc(kept, t.implies) {
-			kept = append(slices.DeleteFunc(kept, func(other term) bool { return other.implies(t) }), t)
+			kept = append(slices.DeleteFunc(kept, func(other alternative) bool { return other.implies(t) }), t)
 		}
 	}
 	return kept
 }
 
-func (t term) hasSameClaim(other term) bool {
+func (t alternative) hasSameClaim(other alternative) bool {
 	a, b := t.constraints[0], other.constraints[0]
 	return len(t.constraints) == 1 && len(other.constraints) == 1 && a.key == b.key && !a.negated && !b.negated && claimKey.MatchString(a.key)
 }
 
-// implies reports whether a term has every constraint of another. A claim implies a token.
-func (t term) implies(other term) bool {
+// implies reports whether an alternative has every constraint of another. A claim implies a token.
+func (t alternative) implies(other alternative) bool {
 	return !slices.ContainsFunc(other.constraints, func(wanted constraint) bool {
 		isAnyToken := wanted.key == "requestPrincipals" && !wanted.negated && slices.Contains(wanted.values, anything)
 		return !slices.ContainsFunc(t.constraints, func(con constraint) bool {
@@ -326,8 +326,8 @@ func (t term) implies(other term) bool {
 	})
 }
 
-// require refuses the requests that do not meet all constraints of a term, or returns false and changes nothing.
-func (e *edge) require(t term) bool {
+// require refuses the requests that do not meet all constraints of an alternative, or returns false and changes nothing.
+func (e *edge) require(t alternative) bool {
 	trial := *e
 	for _, con := range t.constraints {
 		con.negated = !con.negated
@@ -432,8 +432,8 @@ func (c *conversion) writeSpecs(from *source, name traffic.Name, specs []edgepol
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// askServer converts the action CUSTOM. The server gets every request, and not only those of the term.
-func (e *edge) askServer(p *authorization, t term, constraints []constraint) {
+// askServer converts the action CUSTOM. The server gets every request, and not only those of the alternative.
+func (e *edge) askServer(p *authorization, t alternative, constraints []constraint) {
 	auth := e.readServerOf(p.provider.text())
 	switch {
 	case auth == nil:

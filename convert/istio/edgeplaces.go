@@ -83,8 +83,8 @@ func newVirtualHost(g *gatewayPods, l *listener, name string, others []string) v
 	return h
 }
 
-// meets evaluates a term's hosts and ports.
-func (h virtualHost) meets(t term) truth {
+// meets evaluates an alternative's hosts and ports.
+func (h virtualHost) meets(t alternative) truth {
 	result := allMeet
 	if t.has("ports") {
 		result = 0
@@ -164,7 +164,7 @@ type requestTest struct {
 	negated bool
 }
 
-func requestTests(t term, p *authorization) (all []requestTest) {
+func requestTests(t alternative, p *authorization) (all []requestTest) {
 	for _, con := range t.constraints {
 		test := requestTest{negated: con.negated}
 		switch {

@@ -16,9 +16,9 @@ import (
 
 // This file converts the policies of a gateway that name hosts, ports, paths or methods. They go onto the rules of its routes.
 
-// routedTerm is a term that the rules enforce.
-type routedTerm struct {
-	term
+// routedAlternative is an alternative that the rules enforce.
+type routedAlternative struct {
+	alternative
 	policy *authorization
 	tests  []requestTest
 }
@@ -27,7 +27,7 @@ type routedTerm struct {
 // addresses, which also hold for its TCP and TLS listeners.
 func (e *edge) moveToRules() {
 	someConstraint := func(p *authorization, test func(constraint) bool) bool {
-		return slices.ContainsFunc(p.terms, func(t term) bool {
+		return slices.ContainsFunc(p.alternatives, func(t alternative) bool {
 			constraints, _ := e.withoutPeers(t)
 			return slices.ContainsFunc(constraints, test)
 		})
@@ -51,8 +51,8 @@ func (e *edge) moveToRules() {
 			return false
 		}
 		e.note(p.source.root, "it is attached to the converted routes of the Gateway %s; give each later route its own policy", e.gateway.name)
-		for _, t := range p.terms {
-			e.routed = append(e.routed, routedTerm{t, p, requestTests(t, p)})
+		for _, t := range p.alternatives {
+			e.routed = append(e.routed, routedAlternative{t, p, requestTests(t, p)})
 		}
 		return true
 	})
@@ -153,7 +153,7 @@ func (e *edge) guardsOf(h virtualHost, s *solution) map[*candidate][]edgepolicy.
 	}
 	truths := map[*candidate][]truth{}
 	for _, t := range e.routed {
-		ofHost := h.meets(t.term)
+		ofHost := h.meets(t.alternative)
 		var tested map[*candidate]truth
 		if ofHost != noneMeets && t.tests != nil {
 			tested = e.testCandidates(s, t.tests)
@@ -175,20 +175,20 @@ func (e *edge) guardsOf(h virtualHost, s *solution) map[*candidate][]edgepolicy.
 	return guards
 }
 
-// restrictedBy returns the conversion for one rule, whose requests meet the places of the routed terms as given. If only some
-// do, a term that denies applies to all of them, and one that allows to none.
+// restrictedBy returns the conversion for one rule, whose requests meet the places of the routed alternatives as given. If only some
+// do, an alternative that denies applies to all of them, and one that allows to none.
 func (e *edge) restrictedBy(truths []truth, rule *node) *edge {
 	own := &edge{conversion: e.conversion, gateway: e.gateway, whole: e, from: e.routed[0].policy.source, issuers: e.issuers}
 	for i, t := range e.routed {
 		p := *t.policy
-		p.terms = nil
+		p.alternatives = nil
 		if truths[i] == someMeet {
 			e.warn(t.node, "%s of %s refuses more than in Istio, because this rule may cover only some of its requests; "+
 				"give those a match or a host of their own, or for ports add the gateway's Service to the input", rule.path(), rule.source.name)
 		}
 		if truths[i] == allMeet || truths[i] == someMeet && p.denies {
 			rest := slices.DeleteFunc(slices.Clone(t.constraints), func(con constraint) bool { return con.isPlace(t.policy) })
-			p.terms = []term{{t.node, rest}}
+			p.alternatives = []alternative{{t.node, rest}}
 		}
 		own.policies = append(own.policies, &p)
 	}
@@ -196,7 +196,7 @@ func (e *edge) restrictedBy(truths []truth, rule *node) *edge {
 	return own
 }
 
-// admitsStreams reports whether the routed terms leave a listener of TCP or TLS open. Its routes can have no policies.
+// admitsStreams reports whether the routed alternatives leave a listener of TCP or TLS open. Its routes can have no policies.
 func (e *edge) admitsStreams(l *listener) bool {
 	if e.routed == nil {
 		return true
@@ -207,7 +207,7 @@ func (e *edge) admitsStreams(l *listener) bool {
 		// Istio drops the conditions of HTTP from a rule that denies, and ignores a rule with them that allows.
 		applies := t.policy.denies || t.tests == nil && !t.has("hosts")
 		t.constraints = slices.DeleteFunc(slices.Clone(t.constraints), func(con constraint) bool { return con.key == "hosts" })
-		truths = append(truths, h.meets(t.term).and(truthOf(applies)))
+		truths = append(truths, h.meets(t.alternative).and(truthOf(applies)))
 	}
 	own := e.restrictedBy(truths, l.servers[0].node)
 	if !own.needsToken && own.specs() == nil {

@@ -40,7 +40,7 @@ func (e *edge) splitHosts(l *listener, names []string, hosts map[string][]bindin
 
 // splitTable puts before each entry those of its parts that a policy names.
 func (e *edge) splitTable(h virtualHost, table []entry) []entry {
-	isRelevant := func(t routedTerm) bool { return t.tests != nil && h.meets(t.term) != noneMeets }
+	isRelevant := func(t routedAlternative) bool { return t.tests != nil && h.meets(t.alternative) != noneMeets }
 	var all []entry
 	for _, whole := range withPatterns(table) {
 		pieces := []entry{whole}

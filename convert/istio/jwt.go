@@ -108,7 +108,7 @@ func (c *conversion) denyUnauthenticated(all []*requestAuthentication) (policies
 		if !c.selectsOnlyGateways(r.scope) {
 			c.warn(r.source.root, "its pods refuse every request, because only a gateway verifies tokens; "+
 				"select the gateway instead and allow only it to call them, or verify the token in the program and remove this object")
-			policies = append(policies, &authorization{scope: r.scope, denies: true, terms: []term{{node: r.source.root}}})
+			policies = append(policies, &authorization{scope: r.scope, denies: true, alternatives: []alternative{{node: r.source.root}}})
 		}
 	}
 	return policies

@@ -68,9 +68,11 @@ func (c *conversion) publicationsOf(s *service) (all []publication) {
 	return all
 }
 
-func (t term) namesCallers() bool { return t.has(callerKeys...) }
+func (t alternative) namesCallers() bool { return t.has(callerKeys...) }
 
-func (p *authorization) namesCallers() bool { return slices.ContainsFunc(p.terms, term.namesCallers) }
+func (p *authorization) namesCallers() bool {
+	return slices.ContainsFunc(p.alternatives, alternative.namesCallers)
+}
 
 // byIdentity divides a policy that denies into the part that names no caller, and the rest.
 func (p *authorization) byIdentity() []*authorization {
@@ -78,8 +80,8 @@ func (p *authorization) byIdentity() []*authorization {
 		return []*authorization{p}
 	}
 	early, late := *p, *p
-	early.terms = slices.DeleteFunc(slices.Clone(p.terms), term.namesCallers)
-	late.terms = slices.DeleteFunc(slices.Clone(p.terms), func(t term) bool { return !t.namesCallers() })
+	early.alternatives = slices.DeleteFunc(slices.Clone(p.alternatives), alternative.namesCallers)
+	late.alternatives = slices.DeleteFunc(slices.Clone(p.alternatives), func(t alternative) bool { return !t.namesCallers() })
 	return []*authorization{&early, &late}
 }
 
@@ -138,7 +140,7 @@ func (m *meshAccess) restrictsGateway(policies []*authorization, s *service, pub
 	denies := policies[0].denies
 	isPublished := func(port corev1.ServicePort) bool { return port.Port == int32(published.port) }
 	for _, p := range policies {
-		for _, t := range p.terms {
+		for _, t := range p.alternatives {
 			cl, matches := m.clauseOf(t, denies)
 			switch {
 			case !matches || !cl.includes(published.gateway.caller()):

@@ -77,7 +77,7 @@ func (m *meshAccess) closeLayeredServices() {
 	for _, s := range slices.SortedFunc(maps.Keys(m.governing), func(a, b *service) int { return a.name.Compare(b.name) }) {
 		var ofWaypoint *authorization
 		var hasOwn bool
-		var own []term
+		var own []alternative
 		for _, p := range m.governing[s] {
 			switch {
 			case p.denies:
@@ -85,7 +85,7 @@ func (m *meshAccess) closeLayeredServices() {
 				ofWaypoint = cmp.Or(ofWaypoint, p)
 			default:
 				hasOwn = true
-				own = append(own, p.terms...)
+				own = append(own, p.alternatives...)
 			}
 		}
 		if ofWaypoint == nil || !hasOwn {
@@ -95,7 +95,7 @@ func (m *meshAccess) closeLayeredServices() {
 		isOther := func(caller string) bool {
 			return !slices.ContainsFunc(waypoints, func(name traffic.Name) bool { return name.String() == caller })
 		}
-		admitsOthers := func(t term) bool {
+		admitsOthers := func(t alternative) bool {
 			cl, matches := m.clauseOf(t, false)
 			return !matches || len(t.constraints) > 1 || cl.callers == nil || slices.ContainsFunc(cl.callers, isOther)
 		}

@@ -44,8 +44,8 @@ type Finding struct {
 	Cause     signals.Cause    `json:"cause,omitempty"`
 	// Detail describes bad calls that have no Cause.
 	Detail string `json:"detail,omitempty"`
-	// Silent is true if no call has been answered at all. Calls is then the number that was due. Only releases before 0.9 set it.
-	Silent bool `json:"silent,omitempty"`
+	// NoneAnswered is true if no call has been answered at all. Calls is then the number that was due. Only releases before 0.9 set it.
+	NoneAnswered bool `json:"silent,omitempty"`
 	// Hanging is true if the server has accepted calls, and answers none. Calls is then the number that wait.
 	Hanging bool `json:"hanging,omitempty"`
 	// Calls is the number of calls on which the finding rests.
@@ -71,7 +71,7 @@ func (f Finding) compare(o Finding) int {
 
 // String names the service, the place and the cause.
 func (f Finding) String() string {
-	if f.Silent {
+	if f.NoneAnswered {
 		return fmt.Sprintf("no call to %s has been answered since its traffic moved, although %d were due at the earlier rate; "+
 			"its remaining endpoints may refuse connections or hang, which gRPC clients do not report", f.Service, f.Calls)
 	}

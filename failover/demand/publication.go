@@ -8,8 +8,8 @@ import (
 	"github.com/federator/federator/internal/api/demandpb"
 )
 
-// maxSilentServices limits how many services without demand a publication remembers for its readers.
-const maxSilentServices = 10_000
+// maxIdleServices limits how many services without demand a publication remembers for its readers.
+const maxIdleServices = 10_000
 
 // publication is the demand of one region, as its leader publishes it.
 type publication struct {
@@ -48,7 +48,7 @@ func (p *publication) step(measured rates) {
 			delete(p.filters, k)
 		}
 	}
-	if len(p.changed) > len(p.filters)+len(p.notes)+maxSilentServices {
+	if len(p.changed) > len(p.filters)+len(p.notes)+maxIdleServices {
 		p.run = newRun()
 		clear(p.changed)
 	}

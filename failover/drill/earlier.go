@@ -17,7 +17,7 @@ type earlierEvidence struct {
 	// Stranded are the calls that still depended on the scope, and Unmoved the traffic that the drill could not move.
 	Stranded []strandedCall `json:"stranded,omitempty"`
 	Unmoved  []string       `json:"unmoved,omitempty"`
-	// Proof says which calls succeeded in the hold. Quiet has the services whose callers fell silent in this region.
+	// Proof says which calls succeeded in the hold. Quiet has the services whose callers stopped calling in this region.
 	Proof *struct {
 		Succeeded uint64   `json:"succeeded"`
 		Answered  []string `json:"answered,omitempty"`

@@ -91,7 +91,7 @@ func (w *world) end(v *catalog.DrillView, o catalog.DrillOutcome, detail string)
 // majority is no longer possible, or when the vote times out.
 func (w *world) count(v *catalog.DrillView) *action {
 	granted := 0
-	var refused, silent []string
+	var refused, undecided []string
 	for _, region := range w.Members {
 		switch b := v.Ballot(region); {
 		case b != nil && b.Granted && !b.Released:
@@ -99,7 +99,7 @@ func (w *world) count(v *catalog.DrillView) *action {
 		case b != nil && b.Reason != "":
 			refused = append(refused, "region "+region+" refuses: "+b.Reason)
 		default:
-			silent = append(silent, region)
+			undecided = append(undecided, region)
 		}
 	}
 	majority := len(w.Members)/2 + 1
@@ -113,8 +113,8 @@ func (w *world) count(v *catalog.DrillView) *action {
 		return nil
 	}
 	reasons := append([]string{fmt.Sprintf("%d of %d regions granted it, %d are needed", granted, len(w.Members), majority)}, refused...)
-	if len(silent) > 0 {
-		reasons = append(reasons, "no word from "+strings.Join(silent, ", "))
+	if len(undecided) > 0 {
+		reasons = append(reasons, "no word from "+strings.Join(undecided, ", "))
 	}
 	return w.end(v, catalog.OutcomeRefused, strings.Join(reasons, "; "))
 }

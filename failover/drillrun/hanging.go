@@ -12,8 +12,8 @@ import (
 	"github.com/federator/federator/signals/loadreport"
 )
 
-// blockedCalls is how many calls of a caller that waits must have been due in silentFor.
-const blockedCalls, silentFor = 10, 3 * calljudge.Step
+// blockedCalls is how many calls of a caller that waits must have been due in unansweredFor.
+const blockedCalls, unansweredFor = 10, 3 * calljudge.Step
 
 // hangWatch notices a standby that accepts requests, and never answers. A caller without a timeout reports no error for those. All
 // that shows is the number of its requests that wait.
@@ -66,8 +66,8 @@ func (w *callWatch) noteHangs(samples []calljudge.Sample, step loadreport.Query)
 	for _, u := range w.load.Unanswered(step) {
 		c := w.hangs.of(u.Caller, u.Service)
 		// A caller that waits for each answer sends no further requests, so none pile up. A gRPC stream always waits.
-		isBlocked := u.Kind != loadreport.GRPC && u.Waiting > 0.5 && step.Until.Sub(c.answered) >= silentFor &&
-			c.perSecond*silentFor.Seconds() >= blockedCalls
+		isBlocked := u.Kind != loadreport.GRPC && u.Waiting > 0.5 && step.Until.Sub(c.answered) >= unansweredFor &&
+			c.perSecond*unansweredFor.Seconds() >= blockedCalls
 		target := calljudge.Target{Service: u.Service, Kind: signals.Federated}
 		if (u.Hanging > 0 || isBlocked) && !c.hung && u.Kind.CallsFederation() && w.covers(u.Caller, target) && w.proof != nil {
 			hung[u.Service] = append(hung[u.Service], u)

@@ -77,7 +77,7 @@ func describeTraffic(e *pb.EvacuationInfo, look *ledger.Look, services []*catalo
 		for _, c := range t.Missing {
 			e.StillCalling = append(e.StillCalling, fmt.Sprintf("%s stopped calling %s in %s%s", c.Who(), s.Name, scope.Region, arrivesNowhere))
 		}
-		for _, region := range t.SilentStandbys {
+		for _, region := range t.UnreportedStandbys {
 			e.StillCalling = lists.AppendNew(e.StillCalling, "callers may return, because their standby in "+region+" does not report")
 		}
 		for _, c := range t.Calls {

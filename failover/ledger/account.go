@@ -31,8 +31,8 @@ type Account struct {
 	Pods []*arrivalspb.Client
 	// OnlyReporting is true if the service requires mTLS, so that no other client can call it.
 	OnlyReporting bool
-	// Silent are the regions whose clients' reports are missing.
-	Silent []string
+	// Unreported are the regions whose clients' reports are missing.
+	Unreported []string
 	// HasQuery is true if the policy has a load query that can tell the scope from the rest of its region.
 	HasQuery bool
 	// Load is the result of that query in the scope, or nil. Elsewhere has an entry for each other region that runs the
@@ -78,7 +78,7 @@ func (l *Look) Of(s *catalog.Service, scope catalog.Scope) Account {
 	a := Account{
 		Clients:       l.Clients(s.Name),
 		OnlyReporting: l.Conditions.RequiresMTLS(s),
-		Silent:        slices.DeleteFunc(l.Conditions.Regions(), l.HasClientsOf),
+		Unreported:    slices.DeleteFunc(l.Conditions.Regions(), l.HasClientsOf),
 		HasQuery:      policy.Capacity != nil && policy.Capacity.Load != nil && hasAllInRegion(scope, s),
 		Elsewhere:     map[string]*arrivalspb.Load{},
 	}

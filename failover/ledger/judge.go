@@ -44,7 +44,7 @@ func (w *Watch) Obstacles() *Result {
 		default:
 			r.Add(name, whyUnseen(s, Flaw(s.first.Inside)))
 		}
-		r.Add(name, w.silentNodes(s, func(looked time.Time) bool { return !looked.IsZero() })...)
+		r.Add(name, w.unreportedNodes(s, func(looked time.Time) bool { return !looked.IsZero() })...)
 		mayGetPods := len(s.callers) == 0 && slices.ContainsFunc(s.first.Inside, func(in Server) bool { return in.IsPod && in.Report != nil })
 		if !s.isTested && !s.has(Client) && !s.has(Pod) && !mayGetPods {
 			r.Add(name, Limit{Code: NoTestRequest})
@@ -86,9 +86,9 @@ func (w *Watch) Result() *Result {
 		if needed > 0 {
 			r.Add(name, Limit{Code: ShortHold, Needs: catalog.Duration(needed.Truncate(5*time.Second) + 5*time.Second)})
 		}
-		r.Add(name, w.silentNodes(s, w.isFresh)...)
-		silent := slices.DeleteFunc(slices.Clone(s.last.Silent), func(region string) bool { return w.isFresh(w.heard[region]) })
-		allReport := s.first.OnlyReporting && s.last.OnlyReporting && s.has(Client) && len(silent) == 0
+		r.Add(name, w.unreportedNodes(s, w.isFresh)...)
+		unreported := slices.DeleteFunc(slices.Clone(s.last.Unreported), func(region string) bool { return w.isFresh(w.heard[region]) })
+		allReport := s.first.OnlyReporting && s.last.OnlyReporting && s.has(Client) && len(unreported) == 0
 		isCovered := allReport || flaw == nil && (s.has(Machine) || s.has(Pod))
 		if before := s.first.Load.GetRequestsPerSecond(); before > 0 && s.kept == nil {
 			e := Entry{Service: name.String(), Source: Query, Fate: s.query.fate(&s.first), Before: before, After: s.query.gained}
@@ -107,8 +107,8 @@ func (w *Watch) Result() *Result {
 		case s.stays:
 		case s.hasTooMany:
 			r.Add(name, Limit{Code: TooManyCallers})
-		case !isCovered && s.first.OnlyReporting && len(silent) > 0:
-			r.Add(name, Limit{Code: RegionSilent, Names: silent})
+		case !isCovered && s.first.OnlyReporting && len(unreported) > 0:
+			r.Add(name, Limit{Code: RegionUnreported, Names: unreported})
 		case !isCovered:
 			r.Add(name, whyUnseen(s, flaw))
 		}
@@ -133,7 +133,7 @@ func (r *Result) blameTheEnd() {
 		return
 	}
 	needsTime := func(l Limit) bool {
-		return slices.Contains([]Code{ShortHold, NodeSilent, RegionSilent, ReportEnded, NoResult, Unanswered}, l.Code)
+		return slices.Contains([]Code{ShortHold, NodeUnreported, RegionUnreported, ReportEnded, NoResult, Unanswered}, l.Code)
 	}
 	r.Limits = slices.Insert(slices.DeleteFunc(r.Limits, needsTime), 0, Limit{Code: EndedEarly})
 }

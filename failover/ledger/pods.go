@@ -44,14 +44,14 @@ func (w *Watch) nodesUntil() time.Time {
 	return slices.MinFunc(slices.Collect(maps.Values(w.nodes)), time.Time.Compare)
 }
 
-// silentNodes returns a limit if a daemon's last report is not good enough for a service that pods call.
-func (w *Watch) silentNodes(s *service, isGood func(time.Time) bool) []Limit {
-	silent := slices.DeleteFunc(slices.Sorted(maps.Keys(w.nodes)), func(name string) bool { return isGood(w.nodes[name]) })
+// unreportedNodes returns a limit if a daemon's last report is not good enough for a service that pods call.
+func (w *Watch) unreportedNodes(s *service, isGood func(time.Time) bool) []Limit {
+	unreported := slices.DeleteFunc(slices.Sorted(maps.Keys(w.nodes)), func(name string) bool { return isGood(w.nodes[name]) })
 	hasRelayed := slices.ContainsFunc(slices.Collect(maps.Values(s.callers)), func(c *caller) bool { return c.isRelayed })
-	if len(silent) == 0 || !hasRelayed && !s.has(Pod) {
+	if len(unreported) == 0 || !hasRelayed && !s.has(Pod) {
 		return nil
 	}
-	return []Limit{{Code: NodeSilent, Names: silent[:min(len(silent), maxNamed)]}}
+	return []Limit{{Code: NodeUnreported, Names: unreported[:min(len(unreported), maxNamed)]}}
 }
 
 // notePods takes the connections that the nodes of the callers have seen. All pods of a workload in a region are one caller.
@@ -64,7 +64,7 @@ func (w *Watch) notePods(s *service, look *Look, isFirst bool) {
 			c.mayLeave = c.mayLeave || mayLeave(residents, w.scope)
 		}
 		if isFirst && row.IsSteady {
-			c.overdue = max(minSilence, time.Duration(overdueCalls/row.Requests*float64(time.Second)))
+			c.overdue = max(minOverdue, time.Duration(overdueCalls/row.Requests*float64(time.Second)))
 		}
 		isInside := w.scope.Contains(row.Region, row.Cluster, row.Zone)
 		c.isMember = c.isMember || isInside

@@ -156,9 +156,9 @@ func (l Limit) Clause() string {
 		return unseen + "there are too many to list; set capacity.load in the ResolutionPolicy"
 	case ReportEnded:
 		return unseen + "the reports of " + names + " ended or had a gap during the drill"
-	case RegionSilent:
+	case RegionUnreported:
 		return unseen + "the reports of the clients in " + names + " are missing; see federator check"
-	case NodeSilent:
+	case NodeUnreported:
 		return unseen + "the daemon of node " + names + " has no recent report; see federator check"
 	case StandbyUnseen:
 		return "no server outside the scope reports its callers; start those with the command run or register too"

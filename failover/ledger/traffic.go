@@ -23,8 +23,8 @@ type Traffic struct {
 	Clients []Entry
 	// Missing are the callers that used the scope until it was withdrawn, and that no other server has seen since.
 	Missing []arrivals.Call
-	// SilentStandbys are the regions with other servers whose replicas do not answer. If one is lost, the callers return.
-	SilentStandbys []string
+	// UnreportedStandbys are the regions with other servers whose replicas do not answer. If one is lost, the callers return.
+	UnreportedStandbys []string
 }
 
 // Traffic returns what reaches a service in a scope at the moment of the look.
@@ -33,8 +33,8 @@ func (l *Look) Traffic(s *catalog.Service, scope catalog.Scope) (t Traffic) {
 	t.Missing = l.missing(a, scope)
 	for _, out := range a.Outside {
 		isLost := l.LacksAnswerOf(out.Region) || l.Conditions.Reach[out.Region] != catalog.Reachable
-		if out.Report == nil && out.Region != scope.Region && slices.Contains(a.Silent, out.Region) && isLost && len(a.Inside) > 0 {
-			t.SilentStandbys = lists.AppendNew(t.SilentStandbys, out.Region)
+		if out.Report == nil && out.Region != scope.Region && slices.Contains(a.Unreported, out.Region) && isLost && len(a.Inside) > 0 {
+			t.UnreportedStandbys = lists.AppendNew(t.UnreportedStandbys, out.Region)
 		}
 	}
 	for _, row := range a.Clients {
@@ -64,7 +64,7 @@ func (l *Look) Traffic(s *catalog.Service, scope catalog.Scope) (t Traffic) {
 
 	flaw := Flaw(a.Inside)
 	isCalled := slices.ContainsFunc(t.Calls, arrivals.Call.IsActive)
-	allReport := a.OnlyReporting && len(a.Silent) == 0
+	allReport := a.OnlyReporting && len(a.Unreported) == 0
 	t.KnowsOpen = flaw == nil || allReport
 	switch {
 	case flaw == nil && !isCalled, allReport, a.Load.GetRequestsPerSecond() > 0, a.Load != nil && a.Load.HasSeenTraffic && !isCalled:
@@ -72,7 +72,7 @@ func (l *Look) Traffic(s *catalog.Service, scope catalog.Scope) (t Traffic) {
 	case flaw == nil:
 		t.Limit = &Limit{Code: Uncounted}
 	case a.OnlyReporting:
-		t.Limit = &Limit{Code: RegionSilent, Names: a.Silent}
+		t.Limit = &Limit{Code: RegionUnreported, Names: a.Unreported}
 	case a.Load != nil:
 		t.Limit = &Limit{Code: ZeroLoad}
 	default:
@@ -103,7 +103,7 @@ func (l *Look) missing(a Account, scope catalog.Scope) (missing []arrivals.Call)
 	return missing
 }
 
-// mayLeave reports whether a machine with these endpoints may fall silent although nothing is wrong. Either it is in the scope, and so
+// mayLeave reports whether a machine with these endpoints may stop reporting although nothing is wrong. Either it is in the scope, and so
 // gets no calls itself, or a deploy has replaced it.
 func mayLeave(residents []arrivals.Resident, scope catalog.Scope) bool {
 	return slices.ContainsFunc(residents, func(r arrivals.Resident) bool {

@@ -23,9 +23,9 @@ const (
 	ratesFollow = 20 * time.Second
 	steadyPause = 2 * time.Second
 	// A reporting client is overdue after overdueCalls of its calls, and any caller after three of its pauses, but not before
-	// minSilence.
+	// minOverdue.
 	overdueCalls = 50
-	minSilence   = 12 * time.Second
+	minOverdue   = 12 * time.Second
 	// busyRate is the calls a second from which a client can speak for the callers that report no outcomes.
 	busyRate = 1
 )
@@ -325,7 +325,7 @@ func (w *Watch) noteMachines(s *service, look *Look, isFirst bool) {
 			pause = time.Second
 		}
 		if pause > 0 {
-			c.overdue = max(minSilence, 3*pause)
+			c.overdue = max(minOverdue, 3*pause)
 		}
 		if pause > 0 && pause <= steadyPause {
 			c.before = total.bytes
@@ -385,7 +385,7 @@ func (w *Watch) noteClients(s *service, look *Look, isFirst bool) {
 	}
 	for c, rate := range rates {
 		if isFirst && rate > 0 {
-			c.overdue = max(minSilence, time.Duration(overdueCalls/rate*float64(time.Second)))
+			c.overdue = max(minOverdue, time.Duration(overdueCalls/rate*float64(time.Second)))
 		}
 	}
 }

@@ -231,7 +231,7 @@ func TestResult(t *testing.T) {
 		"its own node drops them":     {podLeaves(node(always)), []Fate{Vanished}, []Code{Unanswered}},
 		"some of them are dropped": {
 			podLeaves(node(always), pod("east", 2, always, connects), pod("east", 2, always, waits)), []Fate{Failing}, nil},
-		"its node falls silent": {podLeaves(node(20), pod("east", 2, 20, connects)), []Fate{Arrived}, []Code{NodeSilent}},
+		"its node falls silent": {podLeaves(node(20), pod("east", 2, 20, connects)), []Fate{Arrived}, []Code{NodeUnreported}},
 		"a pod keeps its connection": {
 			with(both, node(always), inWest(podAddress, always), pod("west", longAgo, always, keeps)), []Fate{Stayed, Open}, nil},
 
@@ -300,7 +300,7 @@ func TestResult(t *testing.T) {
 		"its calls fail":           {secured(leaves, client("east", 0, always, false)), []Fate{Failing}, nil},
 		"a region's reports end": {
 			secured(leaves, arrives, func(list *arrivalspb.ArrivalList, now int) { list.ClientRegions = list.ClientRegions[min(1, now/20):] }),
-			[]Fate{Arrived}, []Code{RegionSilent}},
+			[]Fate{Arrived}, []Code{RegionUnreported}},
 	} {
 		r := c.drill.watch(hold).Result()
 		if !slices.Equal(fatesOf(r), c.fates) || !slices.Equal(codesOf(r), c.limits) {
@@ -414,7 +414,7 @@ func TestOnlyAStandbyThatFallsSilentIsNamed(t *testing.T) {
 		}
 		d := with(machines("west"), inWest("10.3.0.100", 3), lacksEast)
 		services, _, scope := d.world()
-		if got := d.look(30).Traffic(services[0], scope); !slices.Equal(got.SilentStandbys, want) {
+		if got := d.look(30).Traffic(services[0], scope); !slices.Equal(got.UnreportedStandbys, want) {
 			t.Errorf("%s: expected %v, found %+v", gap, want, got)
 		}
 	}

@@ -209,7 +209,7 @@ func (d *decider) advance() canary.Hold {
 		return canary.Hold{Code: canary.HoldAlarm, Message: d.AlarmPending}
 	case slices.Contains(d.View.Without, d.Region):
 		return canary.Hold{Code: canary.HoldRegions, Message: "an operator has left this region out; its clients switch when the rollout finishes"}
-	case step != nil && step.Verdict == canary.Passed && d.Judgement.Silent && d.View.Position(d.Region, step.Number) > d.View.Promoted:
+	case step != nil && step.Verdict == canary.Passed && d.Judgement.Unanswered && d.View.Position(d.Region, step.Number) > d.View.Promoted:
 		return canary.Hold{Code: d.Judgement.Code, Message: d.Judgement.Reason}
 	case step == nil || step.Verdict != "":
 		return d.proceed()

@@ -39,7 +39,7 @@ func PiledUp(a canary.Analysis, o Observation) bool {
 // answer sends no further requests, so none pile up.
 func blocked(o Observation) bool {
 	due := o.Baseline.PerSecond * float64(o.Percent) / 100
-	tooLong := silent(o, due, lateOutageAfter) || o.SilentFor >= blockedAfter
+	tooLong := isUnanswered(o, due, lateOutageAfter) || o.UnansweredFor >= blockedAfter
 	return tooLong && o.CanaryWaiting > 2*o.StableWaiting
 }
 
@@ -49,7 +49,7 @@ func hangFailure(o Observation) string {
 	case o.PiledUpFor >= piledUpAfter:
 		return fmt.Sprintf("%s, and have piled up for %s", describeWaiting(o), o.PiledUpFor.Round(time.Second))
 	case blocked(o):
-		return fmt.Sprintf("%s, and it has answered none in %s", describeWaiting(o), o.SilentFor.Round(time.Second))
+		return fmt.Sprintf("%s, and it has answered none in %s", describeWaiting(o), o.UnansweredFor.Round(time.Second))
 	}
 	return ""
 }

@@ -15,7 +15,7 @@ const (
 	defaultLatencyIncrease = 100
 	// latencyNoise is a difference between the versions that never fails a step.
 	latencyNoise = traffic.Duration(10 * time.Millisecond)
-	// outageAfter is how long the new version may be down or silent before it is rolled back.
+	// outageAfter is how long the new version may be down, or answer nothing, before it is rolled back.
 	outageAfter = 10 * time.Second
 	// lateOutageAfter replaces it for silence once the step has its requests, because clients may
 	// pause between requests.
@@ -41,8 +41,8 @@ type Observation struct {
 	// Healthy of the new version's Endpoints are healthy. None has been for DownFor.
 	Healthy, Endpoints int
 	DownFor            time.Duration
-	// SilentFor is how long the new version has answered nothing, in this step and without a disruption.
-	SilentFor time.Duration
+	// UnansweredFor is how long the new version has answered nothing, in this step and without a disruption.
+	UnansweredFor time.Duration
 	// QuietFor is how long clients that are connected have confirmed that silence, by reports without an
 	// answer from the service. Missed is how many requests those clients would usually have sent meanwhile.
 	// Silence without this confirmation may mean that the clients have lost their replica.
@@ -68,8 +68,8 @@ type Judgement struct {
 	Code     canary.HoldCode
 	Reason   string
 	Evidence canary.Evidence
-	// Silent is true if the new version has stopped answering. That also holds a step that has passed.
-	Silent bool
+	// Unanswered is true if the new version has stopped answering. That also holds a step that has passed.
+	Unanswered bool
 }
 
 // Judge decides whether a step passes, fails or holds. The spec has its defaults filled in.
@@ -92,8 +92,13 @@ func Judge(spec canary.Spec, o Observation) Judgement {
 	if failure != "" {
 		return Judgement{Verdict: canary.Failed, Reason: failure, Evidence: e}
 	}
-	if e.Canary.Requests >= uint64(spec.Analysis.MinRequests) && silent(o, rateBeforeSilence(o, e), outageAfter) {
-		return Judgement{Code: canary.HoldFewRequests, Reason: "the new version has stopped answering; it may refuse connections, or its clients have stopped or lost their replica", Evidence: e, Silent: true}
+	if e.Canary.Requests >= uint64(spec.Analysis.MinRequests) && isUnanswered(o, rateBeforeOutage(o, e), outageAfter) {
+		return Judgement{
+			Code:       canary.HoldFewRequests,
+			Reason:     "the new version has stopped answering; it may refuse connections, or its clients have stopped or lost their replica",
+			Evidence:   e,
+			Unanswered: true,
+		}
 	}
 	if code, reason := holdReason(spec, o, e); code != "" {
 		return Judgement{Code: code, Reason: reason, Evidence: e}
@@ -164,30 +169,30 @@ func describeErrors(e canary.Evidence) string {
 // outage recognizes a new version that is down. Calls that reach no endpoint are not reported, so
 // at 100 % the only sign may be that the clients keep sending reports without requests.
 func outage(a canary.Analysis, o Observation, e canary.Evidence) string {
-	perSecond := max(o.Baseline.PerSecond, rateBeforeSilence(o, e))
+	perSecond := max(o.Baseline.PerSecond, rateBeforeOutage(o, e))
 	limit := outageAfter
 	if e.Canary.Requests >= uint64(a.MinRequests) {
-		perSecond = rateBeforeSilence(o, e)
+		perSecond = rateBeforeOutage(o, e)
 		limit = lateOutageAfter
 	}
 	switch {
 	case o.Disrupted:
 	case o.DownFor >= outageAfter:
 		return fmt.Sprintf("the new version has had no healthy endpoint for %s", o.DownFor.Round(time.Second))
-	case o.Percent == 100 && silent(o, perSecond, limit) && o.QuietFor >= limit && o.Missed >= expectedRequests:
+	case o.Percent == 100 && isUnanswered(o, perSecond, limit) && o.QuietFor >= limit && o.Missed >= expectedRequests:
 		return fmt.Sprintf("the new version has answered no request in %s, although clients sent %.1f a second before; it may refuse connections",
-			o.SilentFor.Round(time.Second), perSecond)
+			o.UnansweredFor.Round(time.Second), perSecond)
 	}
 	return ""
 }
 
-// silent reports whether the new version has been silent for a limit, although many requests were due.
-func silent(o Observation, perSecond float64, limit time.Duration) bool {
-	return o.SilentFor >= limit && perSecond*o.SilentFor.Seconds() >= expectedRequests
+// isUnanswered reports whether the new version has answered nothing for a limit, although many requests were due.
+func isUnanswered(o Observation, perSecond float64, limit time.Duration) bool {
+	return o.UnansweredFor >= limit && perSecond*o.UnansweredFor.Seconds() >= expectedRequests
 }
 
-func rateBeforeSilence(o Observation, e canary.Evidence) float64 {
-	return float64(e.Canary.Requests) / max(1, (o.Step.Period-o.SilentFor).Seconds())
+func rateBeforeOutage(o Observation, e canary.Evidence) float64 {
+	return float64(e.Canary.Requests) / max(1, (o.Step.Period-o.UnansweredFor).Seconds())
 }
 
 func latencyFailure(a canary.Analysis, e canary.Evidence) string {

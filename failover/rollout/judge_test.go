@@ -46,8 +46,8 @@ func TestJudge(t *testing.T) {
 	early := func(_ *canary.Spec, o *Observation) { o.Elapsed, o.Step.Period = time.Second, time.Second }
 	disrupted := func(_ *canary.Spec, o *Observation) { o.Disrupted = true }
 	down := func(_ *canary.Spec, o *Observation) { o.Healthy, o.DownFor = 0, time.Minute }
-	silent := func(d time.Duration) change {
-		return func(_ *canary.Spec, o *Observation) { o.SilentFor, o.QuietFor, o.Missed = d, d, 10*d.Seconds() }
+	unansweredFor := func(d time.Duration) change {
+		return func(_ *canary.Spec, o *Observation) { o.UnansweredFor, o.QuietFor, o.Missed = d, d, 10*d.Seconds() }
 	}
 	confirmed := func(d time.Duration, missed float64) change {
 		return func(_ *canary.Spec, o *Observation) { o.QuietFor, o.Missed = d, missed }
@@ -107,23 +107,23 @@ func TestJudge(t *testing.T) {
 		"one error of a rare caller":         {[]change{reports(append(rows(1000, 0), row("b", loadreport.GRPC, 1, 1)), rows(9000, 0))}, "passed", ""},
 		"silence":                            {[]change{reports(nil, nil)}, "no-clients", ""},
 		"a dead canary":                      {[]change{reports(nil, rows(9000, 0))}, "few-requests", "refuse connections"},
-		"a dead canary with all traffic":     {[]change{last(0), reports(nil, nil), silent(10 * time.Second)}, "failed", "refuse connections"},
-		"a late report hides no outage":      {[]change{last(0), reports(rows(3, 0), nil), silent(10 * time.Second)}, "failed", "refuse connections"},
-		"a canary that dies in a step":       {[]change{silent(time.Minute)}, "few-requests", "stopped answering"},
-		"a short silence with all traffic":   {[]change{last(0), silent(20 * time.Second)}, "few-requests", "stopped answering"},
-		"a long silence with all traffic":    {[]change{last(0), silent(time.Minute)}, "failed", "no request in 1m0s"},
-		"silence that no client confirms":    {[]change{last(0), reports(nil, nil), silent(time.Hour), confirmed(0, 0)}, "no-clients", ""},
-		"silence that was just confirmed":    {[]change{last(0), silent(time.Hour), confirmed(time.Second, 1000)}, "few-requests", "lost their replica"},
-		"only an idle client confirms it":    {[]change{last(0), silent(time.Hour), confirmed(time.Hour, 2)}, "few-requests", "lost their replica"},
+		"a dead canary with all traffic":     {[]change{last(0), reports(nil, nil), unansweredFor(10 * time.Second)}, "failed", "refuse connections"},
+		"a late report hides no outage":      {[]change{last(0), reports(rows(3, 0), nil), unansweredFor(10 * time.Second)}, "failed", "refuse connections"},
+		"a canary that dies in a step":       {[]change{unansweredFor(time.Minute)}, "few-requests", "stopped answering"},
+		"a short silence with all traffic":   {[]change{last(0), unansweredFor(20 * time.Second)}, "few-requests", "stopped answering"},
+		"a long silence with all traffic":    {[]change{last(0), unansweredFor(time.Minute)}, "failed", "no request in 1m0s"},
+		"silence that no client confirms":    {[]change{last(0), reports(nil, nil), unansweredFor(time.Hour), confirmed(0, 0)}, "no-clients", ""},
+		"silence that was just confirmed":    {[]change{last(0), unansweredFor(time.Hour), confirmed(time.Second, 1000)}, "few-requests", "lost their replica"},
+		"only an idle client confirms it":    {[]change{last(0), unansweredFor(time.Hour), confirmed(time.Hour, 2)}, "few-requests", "lost their replica"},
 		"a restart has lost the baseline":    {[]change{reports(rows(1000, 200), nil), baselineLost}, "inconclusive", "replica restarted"},
 		"no baseline excuses all errors":     {[]change{reports(rows(1000, 900), nil), baselineLost}, "failed", "the limit is 50 %"},
 		"requests that are never answered":   {[]change{waiting(1000, 3)}, "inconclusive", "1000 requests to the new version are still waiting"},
 		"streams in both versions":           {[]change{waiting(1000, 9000)}, "passed", ""},
 		"streams in the last step":           {[]change{last(0), waiting(1000, 0), func(_ *canary.Spec, o *Observation) { o.Baseline.Waiting = 800 }}, "passed", ""},
 		"unanswered in the last step":        {[]change{last(0), waiting(1000, 0)}, "inconclusive", "still waiting"},
-		"a gap between rare requests":        {[]change{last(0), reports(rows(100, 0), nil), silent(20 * time.Second)}, "passed", ""},
+		"a gap between rare requests":        {[]change{last(0), reports(rows(100, 0), nil), unansweredFor(20 * time.Second)}, "passed", ""},
 		"before the first report of a step":  {[]change{last(0), reports(nil, nil), func(_ *canary.Spec, o *Observation) { o.Step.Period = time.Second }}, "few-requests", "0 of the 100"},
-		"silence during a regional failure":  {[]change{last(0), reports(nil, nil), silent(time.Minute), disrupted}, "no-clients", ""},
+		"silence during a regional failure":  {[]change{last(0), reports(nil, nil), unansweredFor(time.Minute), disrupted}, "no-clients", ""},
 		"the last step uses the baseline":    {[]change{last(0.2), reports(rows(1000, 200), nil)}, "passed", ""},
 		"the last step without any baseline": {[]change{reports(rows(1000, 200), nil)}, "failed", "unknown and taken as 0"},
 		"within the baseline's imprecision":  {[]change{last(0.2), reports(rows(2000, 450), nil)}, "passed", ""},

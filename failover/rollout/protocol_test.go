@@ -155,11 +155,11 @@ func TestAPassedStepLeadsNoFurtherIfTheNewVersionStopsAnswering(t *testing.T) {
 	for _, region := range members {
 		f.decide(region, 0, passes)
 	}
-	silent := Situation{Judgement: Judgement{Code: canary.HoldFewRequests, Silent: true}}
-	f.run(5, silent, members...)
+	isUnanswered := Situation{Judgement: Judgement{Code: canary.HoldFewRequests, Unanswered: true}}
+	f.run(5, isUnanswered, members...)
 	f.expect(t, "running 10, running 10, running 10")
 	f.must(t, "a", Command{Verb: Promote, Full: true})
-	f.run(5, silent, members...)
+	f.run(5, isUnanswered, members...)
 	f.expect(t, "finished 100, finished 100, finished 100")
 }
 

@@ -85,14 +85,14 @@ func uncountedRegions(a ledger.Account) []string {
 		isSteady := c.ConnectionsPerSecond >= 1 || pause > 0 && pause <= 2*time.Second
 		isCalled[c.To.Region] = isCalled[c.To.Region] || isSteady && c.IsActive()
 	}
-	silent := slices.DeleteFunc(slices.Sorted(maps.Keys(a.Elsewhere)), func(region string) bool {
+	unreported := slices.DeleteFunc(slices.Sorted(maps.Keys(a.Elsewhere)), func(region string) bool {
 		load := a.Elsewhere[region]
 		return load.GetHasSeenTraffic() || load.GetRequestsPerSecond() > 0 // 0.8.0 sends only the rate
 	})
-	if len(silent) == len(a.Elsewhere) {
-		return silent
+	if len(unreported) == len(a.Elsewhere) {
+		return unreported
 	}
-	return slices.DeleteFunc(silent, func(region string) bool { return !isCalled[region] })
+	return slices.DeleteFunc(unreported, func(region string) bool { return !isCalled[region] })
 }
 
 // addUnseenCallees returns 1 if a service could depend on one that would break, without anything having seen those calls. needed

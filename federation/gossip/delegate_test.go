@@ -122,11 +122,11 @@ func TestConfigReportsEverythingMissingAtOnce(t *testing.T) {
 // only for a version that is newer than the last one.
 func TestResyncIsAnnouncedOncePerVersion(t *testing.T) {
 	p := newPuller()
-	m := resync{Cluster: testCluster, Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 5}}
+	m := resync{Cluster: testCluster, Version: catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: 5}}
 	if !p.announce(m) || p.announce(m) {
 		t.Error("want a version to be reported as new the first time, and not the second")
 	}
-	m.Version.Term++
+	m.Version.Tenure++
 	if !p.announce(m) {
 		t.Error("a newer version was not reported as new")
 	}

@@ -17,7 +17,7 @@ import (
 
 var (
 	someNode    = NodeName{"eu-central", "r1"}
-	someVersion = catalog.HealthVersion{Epoch: 1, Term: 256, Seq: 7}
+	someVersion = catalog.HealthVersion{Epoch: 1, Tenure: 256, Seq: 7}
 	someRequest = heartbeatRequest{Seq: 9, Nonce: 77, From: someNode, Sent: 1234567890, ReplySize: 100}
 	someReply   = heartbeatReply{
 		Seq: 9, Nonce: 77, From: someNode, Sent: 1, Received: 2, Answered: 3,

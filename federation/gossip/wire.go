@@ -85,7 +85,7 @@ func (r *reader) text() string {
 }
 
 func (r *reader) healthVersion() catalog.HealthVersion {
-	return catalog.HealthVersion{Epoch: r.uvarint(), Term: r.uvarint(), Seq: r.uvarint()}
+	return catalog.HealthVersion{Epoch: r.uvarint(), Tenure: r.uvarint(), Seq: r.uvarint()}
 }
 
 // check fails the message unless err is nil.
@@ -120,7 +120,7 @@ func appendText(b []byte, s string) []byte {
 
 func appendHealthVersion(b []byte, v catalog.HealthVersion) []byte {
 	b = binary.AppendUvarint(b, v.Epoch)
-	b = binary.AppendUvarint(b, v.Term)
+	b = binary.AppendUvarint(b, v.Tenure)
 	return binary.AppendUvarint(b, v.Seq)
 }
 

@@ -106,7 +106,7 @@ func healthDelta(endpoint string, seq uint64) catalog.HealthDelta {
 	return catalog.HealthDelta{Cluster: testCluster, Changes: []catalog.HealthChange{{
 		Service:  catalog.ServiceName{Namespace: "shop", Name: "checkout"},
 		Endpoint: endpoint, Health: catalog.Unhealthy,
-		Version: catalog.HealthVersion{Epoch: 1, Term: 1, Seq: seq},
+		Version: catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: seq},
 	}}}
 }
 

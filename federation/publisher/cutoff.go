@@ -14,15 +14,15 @@ import (
 
 // unlessCutOff makes the probes of a replica that has lost its own network prove nothing.
 //
-// Such a replica finds its owner and its leader gone, takes the cluster over, and sees every probe time out. Its term is the highest,
+// Such a replica finds its owner and its leader gone, takes the cluster over, and sees every probe time out. Its tenure is the highest,
 // so on its return those results would withdraw the whole cluster everywhere. The last replica of a region looks the same to
 // itself, but reaches some endpoint. So a replica that has taken over and hears no other believes a missing answer only after a
-// probe of its term was answered.
+// probe of its tenure was answered.
 func (p *Publisher) unlessCutOff(once func(context.Context, probe.Target) error) func(context.Context, probe.Target) error {
-	var answeredIn atomic.Uint64 // a term
+	var answeredIn atomic.Uint64 // a tenure
 	return func(ctx context.Context, t probe.Target) error {
 		owned, _ := p.ownership()
-		if owned.term%termStep == 0 {
+		if owned.tenure%tenureStep == 0 {
 			return once(ctx, t)
 		}
 		wasAlone := p.HearsNoReplica()
@@ -30,9 +30,9 @@ func (p *Publisher) unlessCutOff(once func(context.Context, probe.Target) error)
 		switch {
 		case probe.HasConnected(err) || errors.Is(err, syscall.ECONNREFUSED):
 			if !p.isOwnHost(t.Address) {
-				answeredIn.Store(owned.term)
+				answeredIn.Store(owned.tenure)
 			}
-		case answeredIn.Load() != owned.term && (wasAlone || p.HearsNoReplica()):
+		case answeredIn.Load() != owned.tenure && (wasAlone || p.HearsNoReplica()):
 			return fmt.Errorf("%w: nothing answers this replica: %w", interfaces.ErrOffline, err)
 		}
 		return err

@@ -33,7 +33,7 @@ type listedServer struct {
 	answer  func(replica string) error
 	running map[string]*Publisher
 	stops   map[string]func()
-	terms   uint64
+	tenures uint64
 	seen    []string // the states that the endpoint has had
 }
 
@@ -103,10 +103,10 @@ func (s *listedServer) stop(name string) {
 }
 
 func (s *listedServer) own(name string) {
-	s.terms++
+	s.tenures++
 	p := s.running[name]
 	p.mu.Lock()
-	p.owned = ownership{owner: name, term: s.terms * termStep}
+	p.owned = ownership{owner: name, tenure: s.tenures * tenureStep}
 	p.isOwner = true
 	p.epoch = 1
 	p.mu.Unlock()

@@ -20,7 +20,7 @@ const (
 
 // Feed is one source of the cluster's services, such as the file or Kubernetes, with what the publisher remembers of it.
 //
-// An update can be incomplete in four ways. It is Silent if it has no list of services, Unlisted if it lists only some,
+// An update can be incomplete in four ways. It is NoServices if it has no list of services, Unlisted if it lists only some,
 // Unfinished while a file is being written, and Unplaced if its client networks are unknown. What it lacks stays published.
 type Feed struct {
 	Origin string // the source's name, as stored in its sets
@@ -33,7 +33,7 @@ type Feed struct {
 
 	// Only [Publisher.Run] uses the following fields.
 	refused             map[catalog.ServiceName]string // the services that cannot be published, with the reason
-	publishedTerm       uint64                         // the term in which this replica last published the source
+	publishedTenure     uint64                         // the tenure in which this replica last published the source
 	example             catalog.ServiceName            // the published service that [Publisher.hasNothingPublished] found last
 	hadNothingPublished bool                           // the last result of that method
 }
@@ -54,8 +54,8 @@ func (f *Feed) store(u *source.Update) diff {
 		return diff{needsReconcile: true}
 	}
 	f.good = u
-	// A Silent or Unlisted update has no complete list of services, so removals were held back. They may be due now.
-	if recovered || before.Silent != u.Silent || before.Unlisted != u.Unlisted {
+	// A NoServices or Unlisted update has no complete list of services, so removals were held back. They may be due now.
+	if recovered || before.NoServices != u.NoServices || before.Unlisted != u.Unlisted {
 		f.deferred = scope{}
 		return diff{healthChanged: u.Sets, services: everything(), needsReconcile: true}
 	}
@@ -148,7 +148,7 @@ func endpointFinder(endpoints []catalog.Endpoint) func(hint int, e *catalog.Endp
 type sourceState struct {
 	*Feed
 	latest, good     *source.Update
-	nothingPublished bool // no service of the source is published; needed only if latest is an error or Silent
+	nothingPublished bool // no service of the source is published; needed only if latest is an error or NoServices
 }
 
 // description is what the cluster's record in Raft says about its sources: their client networks and their problems.
@@ -158,15 +158,15 @@ type description struct {
 	since    time.Time // when the oldest problem began
 }
 
-// fault returns the source's problem, or "". A file without a services key (Silent) is fine if none of it is published.
+// fault returns the source's problem, or "". A file without a services key (NoServices) is fine if none of it is published.
 func (src *sourceState) fault() string {
 	switch {
 	case src.latest.Err != nil && src.nothingPublished:
 		return src.latest.Err.Error() + "; there is nothing to keep: no service of it is published"
 	case src.latest.Err != nil:
 		return src.latest.Err.Error()
-	case src.latest.Silent != "" && !src.nothingPublished:
-		return src.latest.Silent
+	case src.latest.NoServices != "" && !src.nothingPublished:
+		return src.latest.NoServices
 	case src.latest.Unlisted != "":
 		return src.latest.Unlisted
 	}

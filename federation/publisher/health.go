@@ -33,7 +33,7 @@ type gossipState struct {
 	pendingResync catalog.HealthVersion // the version of a resync that the rate limit has delayed, or zero
 }
 
-// firstSeq returns the first sequence number for health changes. An owner that restarts within its term must
+// firstSeq returns the first sequence number for health changes. An owner that restarts within its tenure must
 // continue above every number that it has used, including those that only other replicas remember. The clock
 // in microseconds is ahead of any counter that started from it. If the clock was set back, assignVersions continues
 // above the highest number that others report.
@@ -50,7 +50,7 @@ func (p *Publisher) emit(changes []catalog.HealthChange) {
 }
 
 // assignVersions assigns versions to changes and applies them to the local catalog, if this replica is the owner: the one that publishes
-// its cluster's health in this term. The caller must hold the lock, so that a fold sees all of them or none.
+// its cluster's health in this tenure. The caller must hold the lock, so that a fold sees all of them or none.
 func (p *Publisher) assignVersions(changes []catalog.HealthChange) bool {
 	if !p.isOwner || len(changes) == 0 {
 		return false
@@ -59,17 +59,17 @@ func (p *Publisher) assignVersions(changes []catalog.HealthChange) bool {
 	for i := range changes {
 		p.seq++
 		p.unverified.include(changes[i].Service) // the next call of verify checks this service again
-		changes[i].Version = catalog.HealthVersion{Epoch: p.epoch, Term: p.owned.term, Seq: p.seq}
+		changes[i].Version = catalog.HealthVersion{Epoch: p.epoch, Tenure: p.owned.tenure, Seq: p.seq}
 	}
 	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: p.Self.Cluster, Changes: changes}, time.Now())
 	return true
 }
 
-// highestVersion returns the highest version of this term, including versions from before a restart that other replicas
+// highestVersion returns the highest version of this tenure, including versions from before a restart that other replicas
 // still know. The caller must hold the lock.
 func (p *Publisher) highestVersion() catalog.HealthVersion {
-	v := catalog.HealthVersion{Epoch: p.epoch, Term: p.owned.term, Seq: p.seq}
-	if seen := p.Catalog.NewestHealth(p.Self.Cluster); seen.Epoch == v.Epoch && seen.Term == v.Term {
+	v := catalog.HealthVersion{Epoch: p.epoch, Tenure: p.owned.tenure, Seq: p.seq}
+	if seen := p.Catalog.NewestHealth(p.Self.Cluster); seen.Epoch == v.Epoch && seen.Tenure == v.Tenure {
 		v.Seq = max(v.Seq, seen.Seq)
 	}
 	return v
@@ -109,7 +109,7 @@ func (p *Publisher) sendPendingResync(ctx context.Context) {
 }
 
 // emitKnownHealth emits the health that the sources and the prober know and the catalog lacks, for the services in
-// scope. A new owner uses it to repeat its earlier results in the new term.
+// scope. A new owner uses it to repeat its earlier results in the new tenure.
 func (p *Publisher) emitKnownHealth(in scope) {
 	if _, owner := p.ownership(); !owner {
 		return
@@ -194,7 +194,7 @@ func (p *Publisher) supersededServices() (in scope) {
 		return scope{}
 	}
 	for _, ch := range p.Catalog.PendingHealth(p.Self.Cluster) {
-		if ch.Version.Term != mine.term {
+		if ch.Version.Tenure != mine.tenure {
 			in.include(ch.Service)
 		}
 	}
@@ -276,7 +276,7 @@ func (p *Publisher) reemit() {
 func (p *Publisher) formerOwnerFailed(key probe.Key) bool {
 	owned, _ := p.ownership()
 	return slices.ContainsFunc(p.Catalog.PendingHealth(p.Self.Cluster), func(c catalog.HealthChange) bool {
-		isFormer := c.Version.Term < owned.term && c.Version.Term%termStep == 0
+		isFormer := c.Version.Tenure < owned.tenure && c.Version.Tenure%tenureStep == 0
 		return isFormer && c.Service == key.Set.Service && c.Endpoint == key.Endpoint && c.Health != catalog.Healthy
 	})
 }

@@ -32,10 +32,10 @@ func (c *countingBroadcaster) BroadcastResync(string, catalog.HealthVersion) { c
 func TestHealthVersionsContinueAfterRestart(t *testing.T) {
 	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 1}, &fakeLedger{})
 	p.seq = 10
-	// This change was gossiped before the restart, in the current term (termStep), but never written to Raft. Other replicas
+	// This change was gossiped before the restart, in the current tenure (tenureStep), but never written to Raft. Other replicas
 	// send it back.
 	before := healthChange("e0", catalog.Healthy)
-	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: termStep, Seq: 1000}
+	before[0].Version = catalog.HealthVersion{Epoch: 1, Tenure: tenureStep, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 
 	p.emit(healthChange("e0", catalog.Unhealthy))
@@ -49,7 +49,7 @@ func TestFoldIncludesChangesFromBeforeRestart(t *testing.T) {
 	ledger := &fakeLedger{}
 	p, c := publisherOf(t, clusterSize{services: 1, endpoints: 1}, ledger)
 	before := healthChange("e0", catalog.Unhealthy)
-	before[0].Version = catalog.HealthVersion{Epoch: 1, Term: termStep, Seq: 1000}
+	before[0].Version = catalog.HealthVersion{Epoch: 1, Tenure: tenureStep, Seq: 1000}
 	c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: before}, time.Now())
 	p.fold(context.Background())
 	if ledger.upTo != before[0].Version {
@@ -132,7 +132,7 @@ func TestCommandsForSplitsLargeChange(t *testing.T) {
 		})
 	}
 	deletes, upserts := 0, 0
-	for _, cmd := range commandsFor("c", "file", termStep, c) {
+	for _, cmd := range commandsFor("c", "file", tenureStep, c) {
 		if n := len(cmd.Deletes) + len(cmd.Upserts); n == 0 || n > maxDeletesAtOnce || len(cmd.Upserts)*endpointsPerSet > maxEndpointsAtOnce {
 			t.Errorf("expected a command within the limits, found one that deletes %d and writes %d sets",
 				len(cmd.Deletes), len(cmd.Upserts))
@@ -162,7 +162,7 @@ func TestCommandsForSplitsLargeProperties(t *testing.T) {
 		})
 	}
 	written := 0
-	for _, cmd := range commandsFor("c", "kube", termStep, c) {
+	for _, cmd := range commandsFor("c", "kube", tenureStep, c) {
 		env, err := state.NewEnvelope(state.Meta{ID: "x", Time: time.Now()}, cmd)
 		if err != nil {
 			t.Fatal(err)

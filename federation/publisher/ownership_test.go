@@ -15,11 +15,11 @@ func replicasOf(cluster string, names ...string) []catalog.Replica {
 	return out
 }
 
-// The replica that holds a cluster's lease reports its health, here b with term 512. If it dies while there is no Raft leader to
-// move the lease, the cluster's first live replica by name takes over. That replica adds its position among the names to the term, 1
-// for a and 3 for c, so that two simultaneous takeovers never have the same term.
+// The replica that holds a cluster's lease reports its health, here b with tenure 512. If it dies while there is no Raft leader to
+// move the lease, the cluster's first live replica by name takes over. That replica adds its position among the names to the tenure, 1
+// for a and 3 for c, so that two simultaneous takeovers never have the same tenure.
 func TestOwnership(t *testing.T) {
-	lease := catalog.Cluster{Name: "w1", HealthOwner: "b", HealthTerm: 512}
+	lease := catalog.Cluster{Name: "w1", HealthOwner: "b", HealthTenure: 512}
 	replicas := append(replicasOf("w1", "c", "a", "b"), replicasOf("w2", "0")...)
 	for _, c := range []struct {
 		name   string
@@ -31,33 +31,33 @@ func TestOwnership(t *testing.T) {
 			name:   "the living holder owns",
 			alive:  []string{"a", "b", "c"},
 			leader: true,
-			want:   ownership{owner: "b", term: 512},
+			want:   ownership{owner: "b", tenure: 512},
 		},
 		{
 			name:   "a dead holder keeps it while a leader can move the lease",
 			alive:  []string{"a", "c"},
 			leader: true,
-			want:   ownership{owner: "b", term: 512},
+			want:   ownership{owner: "b", tenure: 512},
 		},
 		{
 			name:  "a living holder keeps it without a leader",
 			alive: []string{"b"},
-			want:  ownership{owner: "b", term: 512},
+			want:  ownership{owner: "b", tenure: 512},
 		},
 		{
 			name:  "without a leader the first living name takes over",
 			alive: []string{"a", "c"},
-			want:  ownership{owner: "a", term: 513},
+			want:  ownership{owner: "a", tenure: 513},
 		},
 		{
-			name:  "a later name takes over with a higher term",
+			name:  "a later name takes over with a higher tenure",
 			alive: []string{"c"},
-			want:  ownership{owner: "c", term: 515},
+			want:  ownership{owner: "c", tenure: 515},
 		},
 		{
 			name:  "a replica of another cluster never takes over",
 			alive: []string{"0"},
-			want:  ownership{owner: "b", term: 512},
+			want:  ownership{owner: "b", tenure: 512},
 		},
 	} {
 		alive := func(name string) bool { return slices.Contains(c.alive, name) }
@@ -90,17 +90,17 @@ func TestSuccessor(t *testing.T) {
 }
 
 func TestNeedsLease(t *testing.T) {
-	lease := &catalog.Cluster{HealthOwner: "a", HealthTerm: 2 * termStep}
+	lease := &catalog.Cluster{HealthOwner: "a", HealthTenure: 2 * tenureStep}
 	for name, c := range map[string]struct {
 		next   string
 		newest uint64
 		want   bool
 	}{
-		"the holder reports":             {"a", 2 * termStep, false},
-		"the holder is gone":             {"b", 2 * termStep, true},
-		"no replica is left":             {"", 2*termStep + 1, false},
-		"a takeover outranks the holder": {"a", 2*termStep + 3, true},
-		"a takeover of the lease before": {"a", termStep + 3, false},
+		"the holder reports":             {"a", 2 * tenureStep, false},
+		"the holder is gone":             {"b", 2 * tenureStep, true},
+		"no replica is left":             {"", 2*tenureStep + 1, false},
+		"a takeover outranks the holder": {"a", 2*tenureStep + 3, true},
+		"a takeover of the lease before": {"a", tenureStep + 3, false},
 	} {
 		if got := needsLease(lease, c.next, c.newest); got != c.want {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)

@@ -38,14 +38,15 @@ const (
 
 // Ledger is the publisher's durable storage, which is the region's Raft log.
 type Ledger interface {
-	// PutSets replaces sets of the cluster that came from a source, as its owner in the given term.
-	PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error
+	// PutSets replaces sets of the cluster that came from a source, as its owner in the given tenure.
+	PutSets(ctx context.Context, cluster, origin string, tenure uint64, c source.Changes) error
 	// ReplaceSets is like PutSets, but its upserts also replace the sets of the other sources that can share a service.
-	ReplaceSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error
+	ReplaceSets(ctx context.Context, cluster, origin string, tenure uint64, c source.Changes) error
 	// FoldHealth makes health changes up to a version durable.
 	FoldHealth(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error
 	// DescribeCluster records the client networks and the state of the source.
-	DescribeCluster(ctx context.Context, cluster string, term uint64, prefixes []catalog.ClientPrefix, sourceError string, staleSince time.Time) error
+	DescribeCluster(ctx context.Context, cluster string, tenure uint64, prefixes []catalog.ClientPrefix,
+		sourceError string, staleSince time.Time) error
 	// Audit adds an entry about the cluster to the audit trail.
 	Audit(ctx context.Context, action, cluster, detail string) error
 }
@@ -82,7 +83,7 @@ type Publisher struct {
 	owned      ownership // the current owner, which may be another replica
 	isOwner    bool
 	epoch      uint64
-	seq        uint64                                  // of the last health change; its version also has epoch and owned.term
+	seq        uint64                                  // of the last health change; its version also has epoch and owned.tenure
 	probing    map[catalog.SetKey]*catalog.EndpointSet // the sets that the prober was last given
 	backlog    scope                                   // the services whose published state may differ from the sources
 	unverified scope                                   // the services whose health has changed since the last verify
@@ -98,7 +99,7 @@ type Config struct {
 	Ledger  Ledger
 	Gossip  Broadcaster
 	Feeds   []*Feed // the sources of the cluster, each with a distinct origin
-	// Machines is the source of registered endpoints, or nil. It runs once for each term in which this replica is the owner.
+	// Machines is the source of registered endpoints, or nil. It runs once for each tenure in which this replica is the owner.
 	Machines source.Source
 	// DefaultCheckNetworks are those in which a listed endpoint without a health check gets the default one.
 	DefaultCheckNetworks []netip.Prefix
@@ -320,7 +321,7 @@ func (p *Publisher) updateOwner() bool {
 	p.isOwner = current.owner == p.Self.Name
 	if p.isOwner {
 		p.relearnUntil = time.Now().Add(maxFirstFoldDelay)
-		p.Log.Info("this replica now reports the health of its cluster", "cluster", p.Self.Cluster, "term", current.term)
+		p.Log.Info("this replica now reports the health of its cluster", "cluster", p.Self.Cluster, "tenure", current.tenure)
 	}
 	return true
 }
@@ -328,7 +329,7 @@ func (p *Publisher) updateOwner() bool {
 // takesEffect reports whether to adopt an ownership now. A lease takes effect immediately. A takeover without a leader must stay
 // the same for takeoverAfter, because an overloaded machine can briefly lose contact with the other replicas.
 func (p *Publisher) takesEffect(current ownership, lease catalog.Cluster) bool {
-	isLeased := current.term == lease.HealthTerm
+	isLeased := current.tenure == lease.HealthTenure
 	if isLeased || current != p.candidate {
 		p.candidate, p.candidateSince = current, time.Now()
 	}

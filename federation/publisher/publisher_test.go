@@ -69,7 +69,7 @@ func (silentBroadcaster) BroadcastHealth(catalog.HealthDelta) {}
 
 func (silentBroadcaster) BroadcastResync(string, catalog.HealthVersion) {}
 
-// publisherOf returns the owner of cluster c in its first term. The services are n/s00000 and so on, with endpoints e0 and so on.
+// publisherOf returns the owner of cluster c in its first tenure. The services are n/s00000 and so on, with endpoints e0 and so on.
 func publisherOf(tb testing.TB, size clusterSize, ledger *fakeLedger) (*Publisher, *catalog.Catalog) {
 	c := testcatalog.Region(tb, size.services, size.endpoints)
 	return newOwner(c, ledger, silentBroadcaster{}, []*Feed{{Origin: "file"}}), c
@@ -91,7 +91,7 @@ func newOwner(c *catalog.Catalog, ledger Ledger, gossip Broadcaster, feeds []*Fe
 		Log:        slog.New(slog.DiscardHandler),
 	}
 	p := New(config, func(context.Context, probe.Target) error { return nil }, nil)
-	p.owned = ownership{owner: "a", term: termStep}
+	p.owned = ownership{owner: "a", tenure: tenureStep}
 	p.isOwner = true
 	p.epoch = 1
 	return p
@@ -112,7 +112,7 @@ func TestFoldConfirmsOnlyIncludedChanges(t *testing.T) {
 			}
 		}
 		seq++
-		confirmed := []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: termStep, Confirmed: upTo}}}
+		confirmed := []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTenure: tenureStep, Confirmed: upTo}}}
 		_ = c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: seq}, Upserts: confirmed}, time.Now())
 	}
 	// Every endpoint fails once, while folds run concurrently.

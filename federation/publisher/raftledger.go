@@ -33,8 +33,8 @@ func NewRaftLedger(owner string, write func(context.Context, state.Command) erro
 }
 
 // PutSets implements [Ledger]. A large change is written in several commands, each of which is atomic.
-func (ledger raftLedger) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
-	for _, cmd := range commandsFor(cluster, origin, term, c) {
+func (ledger raftLedger) PutSets(ctx context.Context, cluster, origin string, tenure uint64, c source.Changes) error {
+	for _, cmd := range commandsFor(cluster, origin, tenure, c) {
 		if err := ledger.write(ctx, cmd); err != nil {
 			return err
 		}
@@ -43,8 +43,8 @@ func (ledger raftLedger) PutSets(ctx context.Context, cluster, origin string, te
 }
 
 // ReplaceSets implements [Ledger]. Unlike PutSets, it may overwrite the sets of another source (origin).
-func (ledger raftLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
-	for _, cmd := range commandsFor(cluster, origin, term, c) {
+func (ledger raftLedger) ReplaceSets(ctx context.Context, cluster, origin string, tenure uint64, c source.Changes) error {
+	for _, cmd := range commandsFor(cluster, origin, tenure, c) {
 		cmd.Replaces = true
 		if err := ledger.write(ctx, cmd); err != nil {
 			return err
@@ -54,10 +54,10 @@ func (ledger raftLedger) ReplaceSets(ctx context.Context, cluster, origin string
 }
 
 // commandsFor divides a change into commands of bounded size.
-func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state.PutSets {
+func commandsFor(cluster, origin string, tenure uint64, c source.Changes) []*state.PutSets {
 	var commands []*state.PutSets
 	addCommand := func() *state.PutSets {
-		commands = append(commands, &state.PutSets{Cluster: cluster, Source: origin, Term: term})
+		commands = append(commands, &state.PutSets{Cluster: cluster, Source: origin, Tenure: tenure})
 		return commands[len(commands)-1]
 	}
 	for keys := range slices.Chunk(c.Deletes, maxDeletesAtOnce) {
@@ -83,17 +83,17 @@ func commandsFor(cluster, origin string, term uint64, c source.Changes) []*state
 
 // FoldHealth implements [Ledger]. It commits gossiped health changes, which must be sorted by version, up to maxFold in a command.
 //
-// Each command declares a version up to which all changes are committed, and the last command declares upTo. upTo.Term is this
-// replica's term as the owner of the cluster's health. The first changes may have the terms of earlier owners.
+// Each command declares a version up to which all changes are committed, and the last command declares upTo. upTo.Tenure is this
+// replica's tenure as the owner of the cluster's health. The first changes may have the tenures of earlier owners.
 func (ledger raftLedger) FoldHealth(ctx context.Context, cluster string, upTo catalog.HealthVersion, changes []catalog.HealthChange) error {
 	for len(changes) > maxFold {
 		part := changes[:maxFold]
 		changes = changes[maxFold:]
 		partUpTo := part[len(part)-1].Version
-		if partUpTo.Term != upTo.Term || partUpTo.Epoch != upTo.Epoch {
-			// This part is from an earlier owner, and a command that declared that owner's term would be rejected as stale.
-			// Seq 0 of this replica's term sorts after all changes of earlier owners, and before this replica's first change.
-			partUpTo = catalog.HealthVersion{Epoch: upTo.Epoch, Term: upTo.Term, Seq: 0}
+		if partUpTo.Tenure != upTo.Tenure || partUpTo.Epoch != upTo.Epoch {
+			// This part is from an earlier owner, and a command that declared that owner's tenure would be rejected as stale.
+			// Seq 0 of this replica's tenure sorts after all changes of earlier owners, and before this replica's first change.
+			partUpTo = catalog.HealthVersion{Epoch: upTo.Epoch, Tenure: upTo.Tenure, Seq: 0}
 		}
 		if err := ledger.fold(ctx, cluster, partUpTo, part); err != nil {
 			return err
@@ -107,8 +107,9 @@ func (ledger raftLedger) fold(ctx context.Context, cluster string, upTo catalog.
 }
 
 // DescribeCluster implements [Ledger].
-func (ledger raftLedger) DescribeCluster(ctx context.Context, cluster string, term uint64, prefixes []catalog.ClientPrefix, sourceError string, since time.Time) error {
-	if err := ledger.write(ctx, &state.SetClusterStatus{Cluster: cluster, Term: term, SourceError: sourceError, Since: since}); err != nil {
+func (ledger raftLedger) DescribeCluster(ctx context.Context, cluster string, tenure uint64, prefixes []catalog.ClientPrefix,
+	sourceError string, since time.Time) error {
+	if err := ledger.write(ctx, &state.SetClusterStatus{Cluster: cluster, Tenure: tenure, SourceError: sourceError, Since: since}); err != nil {
 		return err
 	}
 	return ledger.write(ctx, &state.AnnouncePrefixes{Cluster: cluster, Prefixes: prefixes})

@@ -90,7 +90,7 @@ func (p *Publisher) reconcile(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if !p.write(ctx, mine.term, sources, in) {
+	if !p.write(ctx, mine.tenure, sources, in) {
 		p.enqueue(in)
 		p.catchUpAfterRestart(ctx)
 	}
@@ -113,7 +113,7 @@ func (p *Publisher) catchUpAfterRestart(ctx context.Context) {
 //
 // A service is shared if machines or several sources contribute endpoints to it. Each source is compared with its own part of
 // such a service, and the merged result is written once. The other services are written source by source.
-func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceState, in scope) bool {
+func (p *Publisher) write(ctx context.Context, tenure uint64, sources []sourceState, in scope) bool {
 	stored := p.publishedIn(in)
 	shared := p.share(stored, sources, in)
 	plans := make([]plan, len(sources))
@@ -140,7 +140,7 @@ func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceStat
 	// The cluster's record describes the sources in p.Feeds, which do not include the machines, once each has sent an update.
 	configured := slices.DeleteFunc(slices.Clone(sources), func(src sourceState) bool { return src.Origin == setmerge.Machine })
 	allReported := len(configured) > 0 && len(configured) == len(p.Feeds)
-	if allReported && !p.describe(ctx, term, configured) {
+	if allReported && !p.describe(ctx, tenure, configured) {
 		return false
 	}
 	isClusterEmpty := in.all && len(stored) == 0 && !p.mayBeStale
@@ -148,11 +148,11 @@ func (p *Publisher) write(ctx context.Context, term uint64, sources []sourceStat
 		p.filling.Store(true) // the first services can take several commands, so the catalog is incomplete meanwhile
 		defer p.endFilling(ctx)
 	}
-	sharedDone := p.publishShared(ctx, term, merged)
+	sharedDone := p.publishShared(ctx, tenure, merged)
 	done := sharedDone
 	for i, src := range sources {
 		if src.latest.SaysServices() {
-			done = p.publish(ctx, term, src, plans[i], sharedDone) && done
+			done = p.publish(ctx, tenure, src, plans[i], sharedDone) && done
 		}
 	}
 	return done
@@ -252,7 +252,7 @@ func (f *Feed) refusal() string {
 }
 
 // describe records the state of the sources once all have reported, and returns whether it is recorded.
-func (p *Publisher) describe(ctx context.Context, term uint64, sources []sourceState) bool {
+func (p *Publisher) describe(ctx context.Context, tenure uint64, sources []sourceState) bool {
 	cluster, _ := p.lease()
 	current := describe(cluster, sources)
 	if cluster.SourceError == current.fault && slices.Equal(cluster.Prefixes, current.prefixes) {
@@ -261,7 +261,7 @@ func (p *Publisher) describe(ctx context.Context, term uint64, sources []sourceS
 	if p.mayBeStale {
 		return false
 	}
-	if err := p.Ledger.DescribeCluster(ctx, p.Self.Cluster, term, current.prefixes, current.fault, current.since); err != nil {
+	if err := p.Ledger.DescribeCluster(ctx, p.Self.Cluster, tenure, current.prefixes, current.fault, current.since); err != nil {
 		p.Log.Warn("could not record the state of the source; trying again", "cluster", p.Self.Cluster, "error", err)
 		return false
 	}
@@ -273,12 +273,12 @@ func (p *Publisher) describe(ctx context.Context, term uint64, sources []sourceS
 
 // publish writes the unshared changes of one source, and reports whether that succeeded. sharedDone is true if
 // its other changes are written.
-func (p *Publisher) publish(ctx context.Context, term uint64, src sourceState, todo plan, sharedDone bool) bool {
+func (p *Publisher) publish(ctx context.Context, tenure uint64, src sourceState, todo plan, sharedDone bool) bool {
 	if !todo.unshared.Empty() {
 		if p.mayBeStale {
 			return false
 		}
-		if err := p.Ledger.PutSets(ctx, p.Self.Cluster, src.Origin, term, todo.unshared); err != nil {
+		if err := p.Ledger.PutSets(ctx, p.Self.Cluster, src.Origin, tenure, todo.unshared); err != nil {
 			p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "source", src.Origin, "error", err)
 			return false
 		}
@@ -288,11 +288,11 @@ func (p *Publisher) publish(ctx context.Context, term uint64, src sourceState, t
 		written = todo.all
 	}
 	if !written.Empty() {
-		isTakeover := src.publishedTerm != term
+		isTakeover := src.publishedTenure != tenure
 		p.auditChange(ctx, src.Origin, summarize(written, todo.view), isTakeover)
 	}
 	if sharedDone {
-		src.publishedTerm = term
+		src.publishedTenure = tenure
 	}
 	return true
 }

@@ -15,8 +15,8 @@ import (
 func TestReconcileWaitsForCatchUpAfterRestart(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	commit := func(ctx context.Context, set catalog.EndpointSet) error {
-		// TermStep is the first owner's term.
-		return ledger.PutSets(ctx, "c", "file", termStep, source.Changes{Upserts: []catalog.EndpointSet{set}})
+		// TermStep is the first owner's tenure.
+		return ledger.PutSets(ctx, "c", "file", tenureStep, source.Changes{Upserts: []catalog.EndpointSet{set}})
 	}
 	old, edited := setOf("file", "s", catalog.Healthy), setOf("file", "s", catalog.Healthy, catalog.Healthy)
 	edited.Endpoints = edited.Endpoints[1:] // the edit replaces the first endpoint with a second one

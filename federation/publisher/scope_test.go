@@ -24,11 +24,11 @@ type failingLedger struct {
 	refuses bool
 }
 
-func (failing *failingLedger) PutSets(ctx context.Context, cluster, origin string, term uint64, c source.Changes) error {
+func (failing *failingLedger) PutSets(ctx context.Context, cluster, origin string, tenure uint64, c source.Changes) error {
 	if failing.refuses {
 		return errors.New("no leader")
 	}
-	return failing.sourceLedger.PutSets(ctx, cluster, origin, term, c)
+	return failing.sourceLedger.PutSets(ctx, cluster, origin, tenure, c)
 }
 
 // fixture is a publisher with the sources "file" and "kube", which a test drives step by step in place of Run.
@@ -61,7 +61,7 @@ func drawUpdate(t *rapid.T, f *Feed) source.Update {
 	var u source.Update
 	switch rapid.IntRange(0, 9).Draw(t, "says all") {
 	case 0:
-		return source.Update{Silent: "no services", StaleSince: time.Unix(5, 0)}
+		return source.Update{NoServices: "no services", StaleSince: time.Unix(5, 0)}
 	case 1, 2:
 		u.Unfinished = true
 	}

@@ -144,13 +144,13 @@ func (s *sharing) merge(refuseKube func(catalog.ServiceName, string)) map[string
 }
 
 // publishShared writes the merged sets, and reports whether that succeeded.
-func (p *Publisher) publishShared(ctx context.Context, term uint64, writes map[string]*source.Changes) bool {
+func (p *Publisher) publishShared(ctx context.Context, tenure uint64, writes map[string]*source.Changes) bool {
 	for origin, all := range writes {
 		for _, changes := range batches(*all) {
 			if p.mayBeStale { // the catalog may date from before a restart, so a write could bring back removed endpoints
 				return false
 			}
-			if err := p.Ledger.ReplaceSets(ctx, p.Self.Cluster, origin, term, changes); err != nil {
+			if err := p.Ledger.ReplaceSets(ctx, p.Self.Cluster, origin, tenure, changes); err != nil {
 				p.Log.Warn("could not publish the services; trying again", "cluster", p.Self.Cluster, "source", origin, "error", err)
 				return false
 			}

@@ -18,8 +18,8 @@ import (
 	"github.com/federator/federator/source"
 )
 
-// interimTerm is the term of a replica that took over between the first lease and the second.
-const interimTerm = termStep + 3
+// interimTenure is the tenure of a replica that took over between the first lease and the second.
+const interimTenure = tenureStep + 3
 
 // sourceLedger applies writes directly to the catalog, in place of Raft.
 type sourceLedger struct {
@@ -59,8 +59,8 @@ func (ledger *sourceLedger) PutSets(ctx context.Context, _, origin string, _ uin
 	return ledger.c.Apply(d, time.Now())
 }
 
-func (ledger *sourceLedger) ReplaceSets(ctx context.Context, cluster, origin string, term uint64, ch source.Changes) error {
-	return ledger.PutSets(ctx, cluster, origin, term, ch)
+func (ledger *sourceLedger) ReplaceSets(ctx context.Context, cluster, origin string, tenure uint64, ch source.Changes) error {
+	return ledger.PutSets(ctx, cluster, origin, tenure, ch)
 }
 
 func (ledger *sourceLedger) FoldHealth(context.Context, string, catalog.HealthVersion, []catalog.HealthChange) error {
@@ -75,7 +75,7 @@ func (ledger *sourceLedger) DescribeCluster(_ context.Context, cluster string, _
 	ledger.since = since
 	ledger.seq++
 	return ledger.c.Apply(catalog.Delta{Region: "r", Version: catalog.Version{Epoch: 1, Seq: ledger.seq}, Upserts: []catalog.Record{{Cluster: &catalog.Cluster{
-		Name: cluster, HealthOwner: "a", HealthTerm: termStep, Prefixes: prefixes, SourceError: fault, StaleSince: since}}}}, time.Now())
+		Name: cluster, HealthOwner: "a", HealthTenure: tenureStep, Prefixes: prefixes, SourceError: fault, StaleSince: since}}}}, time.Now())
 }
 
 func (ledger *sourceLedger) Audit(_ context.Context, action, cluster, detail string) error {
@@ -122,7 +122,7 @@ func publisherOfSources(t testing.TB, origins ...string) (*Publisher, *sourceLed
 	snap := catalog.Snapshot{
 		Region:  "r",
 		Version: catalog.Version{Epoch: 1, Seq: 1},
-		Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: termStep}}},
+		Records: []catalog.Record{{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTenure: tenureStep}}},
 	}
 	if err := c.Reset(snap, time.Now()); err != nil {
 		t.Fatal(err)
@@ -290,7 +290,7 @@ func TestNewOwnerAssertsSourceHealth(t *testing.T) {
 
 	// This replica gets the second lease.
 	p.isOwner = true
-	p.owned.term = 2 * termStep
+	p.owned.tenure = 2 * tenureStep
 	p.emitKnownHealth(everything())
 	expectGossiped(t, gossip, endpointHealth{"e1", catalog.Unhealthy})
 
@@ -312,10 +312,10 @@ func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 	p, _, gossip := publisherOfSources(t, "kube")
 	p.handleUpdate(p.Feeds[0], updateWith(setOf("kube", "a", catalog.Healthy, catalog.Healthy)))
 	p.reconcile(t.Context())
-	p.owned.term = 2 * termStep    // the term of the second lease, which is above the former owner's interimTerm
-	p.gossiped.sentAt = time.Now() // so that the fold, which fails here, does not gossip everything again
+	p.owned.tenure = 2 * tenureStep // the tenure of the second lease, which is above the former owner's interimTenure
+	p.gossiped.sentAt = time.Now()  // so that the fold, which fails here, does not gossip everything again
 	late := catalog.HealthChange{Service: serviceName("a"), Endpoint: "e1", Health: catalog.Unhealthy,
-		Version: catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}}
+		Version: catalog.HealthVersion{Epoch: 1, Tenure: interimTenure, Seq: 7}}
 	p.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: []catalog.HealthChange{late}}, time.Now())
 	expectHealth(t, p, "a", catalog.Healthy, catalog.Unhealthy)
 	p.fold(t.Context()) // the periodic write of health, at which the owner corrects e1, the second endpoint
@@ -328,10 +328,10 @@ func TestLateChangeOfFormerOwnerIsCorrectedBySource(t *testing.T) {
 func TestLateChangeOfFormerOwnerIsCorrectedByProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := publisherOf(t, clusterSize{services: 1, endpoints: 2}, &fakeLedger{})
-		p.owned.term = 2 * termStep // the term of the second lease, which is above the former owner's interimTerm
-		p.retarget(everything())    // the probes start from the catalog's health
+		p.owned.tenure = 2 * tenureStep // the tenure of the second lease, which is above the former owner's interimTenure
+		p.retarget(everything())        // the probes start from the catalog's health
 		late := healthChange("e1", catalog.Unhealthy)
-		late[0].Version = catalog.HealthVersion{Epoch: 1, Term: interimTerm, Seq: 7}
+		late[0].Version = catalog.HealthVersion{Epoch: 1, Tenure: interimTenure, Seq: 7}
 		c.ApplyHealth(catalog.HealthDelta{Cluster: "c", Changes: late}, time.Now())
 		p.fold(t.Context())
 		if h := c.Service(firstService).Backends[0].Health[1]; h != catalog.Unhealthy {

@@ -26,7 +26,7 @@ func TestSourceProblemsPredictTakeover(t *testing.T) {
 			[]SourceStatus{{Origin: "file", Difference: Difference{Changed: []string{"n/cart"}, Added: []string{"n/web"}}}}},
 		"other client networks": {withNetwork, []SourceStatus{{Origin: "file", Networks: true}}},
 		"an invalid file":       {source.Update{Err: errors.New("line 3: bad")}, []SourceStatus{{Origin: "file", Fault: "line 3: bad"}}},
-		"a blank file":          {source.Update{Silent: "the file is blank"}, []SourceStatus{{Origin: "file", Fault: "the file is blank"}}},
+		"a blank file":          {source.Update{NoServices: "the file is blank"}, []SourceStatus{{Origin: "file", Fault: "the file is blank"}}},
 	} {
 		p, _, _ := publisherOfSources(t, "file")
 		p.handleUpdate(p.Feeds[0], updateWith(cart, pay))
@@ -49,39 +49,39 @@ func TestSourceProblemsOmitRecordedFault(t *testing.T) {
 	}
 }
 
-// A new term means that this replica has taken over the cluster. Kubernetes has its own audit log, so its changes get no entry.
+// A new tenure means that this replica has taken over the cluster. Kubernetes has its own audit log, so its changes get no entry.
 func TestWithdrawalsAndChangesByATakeoverAreAudited(t *testing.T) {
 	const fileFeed, kubeFeed = 0, 1
 	p, ledger, _ := publisherOfSources(t, "file", "kube")
 	cart, pay := setOf("file", "cart", catalog.Healthy), setOf("file", "pay", catalog.Healthy)
-	// A file's withdrawals are always audited, and its changed endpoints only at a takeover. Each lease raises the term by termStep.
+	// A file's withdrawals are always audited, and its changed endpoints only at a takeover. Each lease raises the tenure by tenureStep.
 	for _, step := range []struct {
 		name   string
 		feed   int
-		term   uint64
+		tenure uint64
 		update source.Update
 		want   []string
 	}{
-		{name: "the first file", feed: fileFeed, term: termStep, update: updateWith(cart, pay), want: nil},
-		{name: "an edit of endpoints", feed: fileFeed, term: termStep, update: updateWith(setOf("file", "cart"), pay), want: nil},
+		{name: "the first file", feed: fileFeed, tenure: tenureStep, update: updateWith(cart, pay), want: nil},
+		{name: "an edit of endpoints", feed: fileFeed, tenure: tenureStep, update: updateWith(setOf("file", "cart"), pay), want: nil},
 		{
 			name:   "a takeover with other endpoints",
 			feed:   fileFeed,
-			term:   2 * termStep,
+			tenure: 2 * tenureStep,
 			update: updateWith(cart, pay),
 			want:   []string{"replace-services c: on taking over the cluster, the services file of replica a changes n/cart"},
 		},
 		{
 			name:   "an edit that drops a service",
 			feed:   fileFeed,
-			term:   2 * termStep,
+			tenure: 2 * tenureStep,
 			update: updateWith(pay),
 			want:   []string{"withdraw-services c: the services file of replica a withdraws n/cart"},
 		},
-		{name: "a new ServiceExport", feed: kubeFeed, term: 2 * termStep, update: updateWith(setOf("kube", "web")), want: nil},
-		{name: "a deleted ServiceExport", feed: kubeFeed, term: 2 * termStep, update: updateWith(), want: nil},
+		{name: "a new ServiceExport", feed: kubeFeed, tenure: 2 * tenureStep, update: updateWith(setOf("kube", "web")), want: nil},
+		{name: "a deleted ServiceExport", feed: kubeFeed, tenure: 2 * tenureStep, update: updateWith(), want: nil},
 	} {
-		ledger.audit, p.owned.term = nil, step.term
+		ledger.audit, p.owned.tenure = nil, step.tenure
 		p.handleUpdate(p.Feeds[step.feed], step.update)
 		p.reconcile(t.Context())
 		if !slices.Equal(ledger.audit, step.want) {

@@ -98,7 +98,7 @@ func TestSilentSourceKeepsServicesAndUpdatesNetworks(t *testing.T) {
 	p, ledger, _ := publisherOfSources(t, "file")
 	since := time.Unix(5, 0).UTC()
 	silent := source.Update{
-		Silent:     "no services in it",
+		NoServices: "no services in it",
 		StaleSince: since,
 		Prefixes:   []catalog.ClientPrefix{{Prefix: netip.MustParsePrefix("10.1.0.0/16")}},
 	}
@@ -112,8 +112,8 @@ func TestSilentSourceKeepsServicesAndUpdatesNetworks(t *testing.T) {
 	p.handleUpdate(p.Feeds[0], silent)
 	p.reconcile(t.Context())
 	expectServices(t, p, "a")
-	if ledger.fault != silent.Silent || !ledger.since.Equal(since) {
-		t.Errorf("the fault is %q since %s, want %q since %s", ledger.fault, ledger.since, silent.Silent, since)
+	if ledger.fault != silent.NoServices || !ledger.since.Equal(since) {
+		t.Errorf("the fault is %q since %s, want %q since %s", ledger.fault, ledger.since, silent.NoServices, since)
 	}
 	if len(ledger.prefixes) != 1 {
 		t.Errorf("the networks are %v, want one", ledger.prefixes)

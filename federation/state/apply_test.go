@@ -52,7 +52,7 @@ func TestApplyProducesOneDeltaPerChange(t *testing.T) {
 	}
 }
 
-// Each GrantLease raises the term by leaseStep. A retry with the same command ID must return the first result instead.
+// Each GrantLease raises the tenure by leaseStep. A retry with the same command ID must return the first result instead.
 func TestApplyDeduplicatesCommandIDs(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	first, _, err := f.doID("same", &GrantLease{Cluster: "west-1", Owner: "a"})
@@ -63,8 +63,8 @@ func TestApplyDeduplicatesCommandIDs(t *testing.T) {
 	if diff := cmp.Diff(first, again); diff != "" || delta != nil {
 		t.Fatalf("a retry ran again: %s", diff)
 	}
-	if got := f.state.Cluster("west-1").HealthTerm; got != leaseStep {
-		t.Fatalf("got term %d, want %d, the term of the first lease", got, leaseStep)
+	if got := f.state.Cluster("west-1").HealthTenure; got != leaseStep {
+		t.Fatalf("got tenure %d, want %d, the tenure of the first lease", got, leaseStep)
 	}
 }
 
@@ -96,8 +96,8 @@ func TestReplicaNames(t *testing.T) {
 	f.mustRefuse(&AdmitReplica{foreign}, ErrInvalid)
 	f.mustApply(&GrantLease{Cluster: "west-2", Owner: "b"})
 	f.mustApply(&RemoveReplica{Name: "b"})
-	// The cluster keeps the term of its first lease, leaseStep, so that the next lease gets a higher one.
-	if c := f.state.Cluster("west-2"); c.HealthOwner != "" || c.HealthTerm != leaseStep {
+	// The cluster keeps the tenure of its first lease, leaseStep, so that the next lease gets a higher one.
+	if c := f.state.Cluster("west-2"); c.HealthOwner != "" || c.HealthTenure != leaseStep {
 		t.Fatalf("the lease of a removed replica stays: %+v", c)
 	}
 	f.mustApply(&RemoveReplica{Name: "b"}) // a removal can be repeated
@@ -143,32 +143,32 @@ func TestPutSetsEnforcesSourceOwnership(t *testing.T) {
 	f.mustApply(putSet("west-1", "api", "checkout", "e9"))
 }
 
-// The replica that holds a cluster's lease publishes its services. Each grant of the lease raises its term by 256, so the two grants
-// here have the terms 256 and 512. A write with the first term comes from a former holder, and is refused.
-func TestLeaseFencesOldTerm(t *testing.T) {
+// The replica that holds a cluster's lease publishes its services. Each grant of the lease raises its tenure by 256, so the two grants
+// here have the tenures 256 and 512. A write with the first tenure comes from a former holder, and is refused.
+func TestLeaseFencesOldTenure(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	f.mustApply(&GrantLease{Cluster: "west-1", Owner: "a"})
 	f.mustApply(&GrantLease{Cluster: "west-1", Owner: "a"})
 	stale := putSet("west-1", "file", "checkout", "e1")
-	stale.Term = 256
+	stale.Tenure = 256
 	f.mustRefuse(stale, ErrStale)
-	stale.Term = 512
+	stale.Tenure = 512
 	f.mustApply(stale)
-	f.mustRefuse(&SetClusterStatus{Cluster: "west-1", SourceError: "gone", Term: 256}, ErrStale)
+	f.mustRefuse(&SetClusterStatus{Cluster: "west-1", SourceError: "gone", Tenure: 256}, ErrStale)
 	f.mustRefuse(&GrantLease{Cluster: "west-1", Owner: "unregistered"}, ErrNotFound)
-	// A grant with Expect succeeds only if that is still the current term.
+	// A grant with Expect succeeds only if that is still the current tenure.
 	f.mustRefuse(&GrantLease{Cluster: "west-1", Owner: "a", Expect: ptr(uint64(256))}, ErrConflict)
 }
 
-// FoldHealth stores health changes in Raft, in the order of their (term, sequence). The first lease has term 256, and the next
-// one 512. The terms between belong to replicas that took over without a Raft leader.
+// FoldHealth stores health changes in Raft, in the order of their (tenure, sequence). The first lease has tenure 256, and the next
+// one 512. The tenures between belong to replicas that took over without a Raft leader.
 func TestFoldedHealth(t *testing.T) {
 	f := newProtocol1Fixture(t)
 	f.mustApply(putSet("west-1", "file", "checkout", "e1", "e2"))
 	f.mustApply(&GrantLease{Cluster: "west-1", Owner: "a"})
 	key := catalog.SetKey{Cluster: "west-1", Service: service("checkout")}
-	fold := func(term, seq uint64, endpoint string) *FoldHealth {
-		v := catalog.HealthVersion{Epoch: 1, Term: term, Seq: seq}
+	fold := func(tenure, seq uint64, endpoint string) *FoldHealth {
+		v := catalog.HealthVersion{Epoch: 1, Tenure: tenure, Seq: seq}
 		return &FoldHealth{Cluster: "west-1", Owner: "a", UpTo: v, Changes: []catalog.HealthChange{
 			{Service: service("checkout"), Endpoint: endpoint, Health: catalog.Unhealthy, Version: v}}}
 	}
@@ -184,8 +184,8 @@ func TestFoldedHealth(t *testing.T) {
 	f.mustRefuse(fold(255, 9, "e2"), ErrStale)   // an earlier lease
 	f.mustRefuse(fold(600, 1, "e2"), ErrInvalid) // a lease that was never granted
 	f.mustApply(fold(258, 1, "e2"))              // a takeover of this lease
-	if c := f.state.Cluster("west-1"); c.HealthTerm != 258 || c.Confirmed.Seq != 1 {
-		t.Fatalf("got %+v, want term 258 to be confirmed up to sequence 1", c)
+	if c := f.state.Cluster("west-1"); c.HealthTenure != 258 || c.Confirmed.Seq != 1 {
+		t.Fatalf("got %+v, want tenure 258 to be confirmed up to sequence 1", c)
 	}
 	f.mustRefuse(fold(257, 5, "e2"), ErrStale) // the lower-ranked takeover
 	// The region is in epoch 1, so changes of epoch 2 are refused.
@@ -194,8 +194,8 @@ func TestFoldedHealth(t *testing.T) {
 	f.mustRefuse(other, ErrStale)
 	// The next lease is above every takeover.
 	f.mustApply(&GrantLease{Cluster: "west-1", Owner: "a"})
-	if got := f.state.Cluster("west-1").HealthTerm; got != 512 {
-		t.Fatalf("got term %d, want 512", got)
+	if got := f.state.Cluster("west-1").HealthTenure; got != 512 {
+		t.Fatalf("got tenure %d, want 512", got)
 	}
 	// Health is forgotten for an endpoint that changes its address (e1) or is removed (e2).
 	moved := putSet("west-1", "file", "checkout", "e2", "e1")

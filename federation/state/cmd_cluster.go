@@ -16,9 +16,9 @@ const (
 	maxPorts     = 128
 )
 
-// One replica of each cluster holds its lease, and publishes its services and their health. Writes with a higher lease term win.
-// Raft grants the lease terms 256, 512 and so on. If the owner in term 256 fails while the region has no Raft leader, another
-// replica takes over with a term from 257 to 511. That outranks the old owner, and is outranked by the next granted lease.
+// One replica of each cluster holds its lease, and publishes its services and their health. Writes with a higher lease tenure win.
+// Raft grants the lease tenures 256, 512 and so on. If the owner in tenure 256 fails while the region has no Raft leader, another
+// replica takes over with a tenure from 257 to 511. That outranks the old owner, and is outranked by the next granted lease.
 const leaseStep = 256
 
 // AddCluster makes a cluster known that has no replica yet.
@@ -106,8 +106,8 @@ type SetClusterStatus struct {
 	SourceError string `json:"sourceError,omitempty"`
 	// Since is when the source was lost; zero means the time of the command.
 	Since time.Time `json:"since,omitzero"`
-	// Term is the writer's lease term, which fences off a replica that lost the lease. 0 disables the check.
-	Term uint64 `json:"term,omitempty"`
+	// Tenure is the writer's lease tenure, which fences off a replica that lost the lease. 0 disables the check.
+	Tenure uint64 `json:"term,omitempty"`
 }
 
 func (*SetClusterStatus) kind() Type { return TypeSetClusterStatus }
@@ -118,7 +118,7 @@ func (s *SetClusterStatus) validate() error { return checkClusterName(s.Cluster)
 
 func (s *SetClusterStatus) apply(c *change) (any, error) {
 	return nil, c.editCluster(s.Cluster, func(next *catalog.Cluster) error {
-		if err := checkLeaseTerm(next, s.Term); err != nil {
+		if err := checkTenure(next, s.Tenure); err != nil {
 			return err
 		}
 		next.SourceError = brief.Prefix(s.SourceError, maxAuditDetail)
@@ -136,19 +136,19 @@ func (s *SetClusterStatus) apply(c *change) (any, error) {
 }
 
 // GrantLease makes a replica the owner of a cluster's health and source. The
-// term is the next multiple of 256 above the last; [LeaseGrant] is the result.
+// tenure is the next multiple of 256 above the last; [LeaseGrant] is the result.
 type GrantLease struct {
 	Cluster string `json:"cluster"`
 	// Owner is a replica of the cluster; empty takes the lease away.
 	Owner string `json:"owner"`
-	// Expect, if set, is the term that the caller last read. Any other current term gives [ErrConflict].
+	// Expect, if set, is the tenure that the caller last read. Any other current tenure gives [ErrConflict].
 	Expect *uint64 `json:"expect,omitempty"`
 }
 
 // LeaseGrant is the result of [GrantLease].
 type LeaseGrant struct {
-	Owner string `json:"owner"`
-	Term  uint64 `json:"term"`
+	Owner  string `json:"owner"`
+	Tenure uint64 `json:"term"`
 }
 
 func (*GrantLease) kind() Type { return TypeGrantLease }
@@ -168,12 +168,13 @@ func (g *GrantLease) apply(c *change) (any, error) {
 	}
 	var grant LeaseGrant
 	err := c.editCluster(g.Cluster, func(next *catalog.Cluster) error {
-		if g.Expect != nil && *g.Expect != next.HealthTerm {
-			return ErrConflict.withf("cluster %s is at lease term %d, not %d: another lease was granted meanwhile", g.Cluster, next.HealthTerm, *g.Expect)
+		if g.Expect != nil && *g.Expect != next.HealthTenure {
+			return ErrConflict.withf("cluster %s is at lease tenure %d, not %d: another lease was granted meanwhile",
+				g.Cluster, next.HealthTenure, *g.Expect)
 		}
 		next.HealthOwner = g.Owner
-		next.HealthTerm = (next.HealthTerm/leaseStep + 1) * leaseStep
-		grant = LeaseGrant{Owner: next.HealthOwner, Term: next.HealthTerm}
+		next.HealthTenure = (next.HealthTenure/leaseStep + 1) * leaseStep
+		grant = LeaseGrant{Owner: next.HealthOwner, Tenure: next.HealthTenure}
 		return nil
 	})
 	return grant, err
@@ -192,10 +193,11 @@ func (c *change) editCluster(name string, edit func(*catalog.Cluster) error) err
 	return nil
 }
 
-// checkLeaseTerm rejects commands from a replica that has lost the lease.
-func checkLeaseTerm(cluster *catalog.Cluster, term uint64) error {
-	if term != 0 && term < cluster.HealthTerm {
-		return ErrStale.withf("cluster %s: term %d is over, replica %s holds it in term %d", cluster.Name, term, cmp.Or(cluster.HealthOwner, "(none)"), cluster.HealthTerm)
+// checkTenure rejects commands from a replica that has lost the lease.
+func checkTenure(cluster *catalog.Cluster, tenure uint64) error {
+	if tenure != 0 && tenure < cluster.HealthTenure {
+		return ErrStale.withf("cluster %s: tenure %d is over, replica %s holds it in tenure %d",
+			cluster.Name, tenure, cmp.Or(cluster.HealthOwner, "(none)"), cluster.HealthTenure)
 	}
 	return nil
 }

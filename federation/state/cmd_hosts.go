@@ -15,8 +15,8 @@ import (
 // no longer has that name, so a late DNS answer cannot undo an operator's write.
 type SetHostAddresses struct {
 	Cluster string `json:"cluster"`
-	// Term is the lease term of the writer; an older one gives [ErrStale].
-	Term      uint64              `json:"term"`
+	// Tenure is the lease tenure of the writer; an older one gives [ErrStale].
+	Tenure    uint64              `json:"term"`
 	Service   catalog.ServiceName `json:"service"`
 	Host      string              `json:"host"`
 	Addresses []netip.Addr        `json:"addresses"`
@@ -43,7 +43,7 @@ func (s *SetHostAddresses) apply(c *change) (any, error) {
 	if cluster == nil || old == nil || !slices.Contains(hostnames.Names(old), s.Host) {
 		return nil, nil
 	}
-	if err := checkLeaseTerm(cluster, s.Term); err != nil {
+	if err := checkTenure(cluster, s.Tenure); err != nil {
 		return nil, err
 	}
 	set := hostnames.WithAddresses(*old, s.Host, s.Addresses)

@@ -17,8 +17,8 @@ type PutSets struct {
 	Cluster string `json:"cluster"`
 	// Source is "file", "api" or "kube"; it owns the services it upserts.
 	Source string `json:"source"`
-	// Term is the writer's lease term; an older one gives [ErrStale]. The operator API passes 0, which disables the check.
-	Term    uint64                `json:"term,omitempty"`
+	// Tenure is the writer's lease tenure; an older one gives [ErrStale]. The operator API passes 0, which disables the check.
+	Tenure  uint64                `json:"term,omitempty"`
 	Upserts []catalog.EndpointSet `json:"upserts,omitempty"`
 	Deletes []catalog.ServiceName `json:"deletes,omitempty"`
 	// Replaces lets the upserts replace the sets of another source, except those of "api". The publisher
@@ -101,7 +101,7 @@ func (p *PutSets) apply(c *change) (any, error) {
 	if cluster == nil {
 		return nil, ErrNotFound.withf("cluster %s is not known in region %s; a replica must join with --cluster %s first", p.Cluster, c.about.Region, p.Cluster)
 	}
-	if err := checkLeaseTerm(cluster, p.Term); err != nil {
+	if err := checkTenure(cluster, p.Tenure); err != nil {
 		return nil, err
 	}
 	keepsHistory := p.Source == catalog.SourceAPI && (p.History || c.about.Protocol >= raftprotocol.SignedVersions)
@@ -197,14 +197,14 @@ func (c *change) putHealth(key catalog.SetKey, health map[string]catalog.Health)
 }
 
 // FoldHealth commits health changes that gossip has already spread. They go into a table beside each set, and override the
-// health that the source gave. One replica, the owner, observes a cluster's health under a lease with an increasing term.
+// health that the source gave. One replica, the owner, observes a cluster's health under a lease with an increasing tenure.
 type FoldHealth struct {
 	Cluster string `json:"cluster"`
-	// Owner is the replica that observed the changes. With a takeover term, which lies between
-	// two lease terms, it becomes the health owner.
+	// Owner is the replica that observed the changes. With a takeover tenure, which lies between
+	// two lease tenures, it becomes the health owner.
 	Owner string `json:"owner"`
 	// UpTo is the version up to which all changes are in this command or an earlier one. Its
-	// term must be the current term or a takeover of it. Otherwise the command fails with
+	// tenure must be the current tenure or a takeover of it. Otherwise the command fails with
 	// [ErrStale].
 	UpTo catalog.HealthVersion `json:"upTo"`
 	// Changes of services or endpoints that are no longer there are ignored.
@@ -232,8 +232,8 @@ func (f *FoldHealth) apply(c *change) (any, error) {
 		if err := f.checkVersion(c, next); err != nil {
 			return err
 		}
-		if f.UpTo.Term > next.HealthTerm { // f.Owner took over while Raft had no leader, so record it as the owner now
-			next.HealthOwner, next.HealthTerm = f.Owner, f.UpTo.Term
+		if f.UpTo.Tenure > next.HealthTenure { // f.Owner took over while Raft had no leader, so record it as the owner now
+			next.HealthOwner, next.HealthTenure = f.Owner, f.UpTo.Tenure
 		}
 		next.Confirmed = f.UpTo
 		return nil
@@ -254,18 +254,19 @@ func (f *FoldHealth) apply(c *change) (any, error) {
 // checkVersion rejects health changes that are older than the committed state.
 //
 // Only the cluster's latest health owner may commit, and Confirmed must never decrease, because readers drop all gossip up to it.
-// A lower term belongs to an owner that has been replaced. A higher term is valid if it lies before the next multiple of
-// leaseStep: a replica chose it when it took over without a Raft leader. Terms from that multiple on are rejected, because they
+// A lower tenure belongs to an owner that has been replaced. A higher tenure is valid if it lies before the next multiple of
+// leaseStep: a replica chose it when it took over without a Raft leader. Tenures from that multiple on are rejected, because they
 // belong to leases that were never granted.
 func (f *FoldHealth) checkVersion(c *change, cluster *catalog.Cluster) error {
 	if f.UpTo.Epoch != c.about.Epoch {
 		return ErrStale.withf("cluster %s: health of epoch %d, the region is in epoch %d", f.Cluster, f.UpTo.Epoch, c.about.Epoch)
 	}
-	if err := checkLeaseTerm(cluster, max(f.UpTo.Term, 1)); err != nil { // term 0 would disable the check
+	if err := checkTenure(cluster, max(f.UpTo.Tenure, 1)); err != nil { // tenure 0 would disable the check
 		return err
 	}
-	if limit := (cluster.HealthTerm/leaseStep + 1) * leaseStep; f.UpTo.Term >= limit {
-		return ErrInvalid.withf("cluster %s: health term %d was never granted; the last was %d", f.Cluster, f.UpTo.Term, cluster.HealthTerm)
+	if limit := (cluster.HealthTenure/leaseStep + 1) * leaseStep; f.UpTo.Tenure >= limit {
+		return ErrInvalid.withf("cluster %s: health tenure %d was never granted; the last was %d",
+			f.Cluster, f.UpTo.Tenure, cluster.HealthTenure)
 	}
 	if f.UpTo.Compare(cluster.Confirmed) < 0 {
 		return ErrStale.withf("cluster %s: health up to %s is folded already, %s is older", f.Cluster, cluster.Confirmed, f.UpTo)

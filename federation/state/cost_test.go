@@ -85,7 +85,7 @@ func TestApplyCostIsIndependentOfStateSize(t *testing.T) {
 			return &MergeObjects{Objects: []catalog.Object{object("adopted", "eu-central", uint64(run+1), testTime)}, Regions: allRegions}
 		},
 		"health": func(run int) Command {
-			v := catalog.HealthVersion{Epoch: 1, Term: 1, Seq: uint64(run + 1)}
+			v := catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: uint64(run + 1)}
 			change := catalog.HealthChange{Service: service("s2"), Endpoint: "10.0.2.0", Health: catalog.Health(run % 4), Version: v}
 			return &FoldHealth{Cluster: "west-1", Owner: "a", UpTo: v, Changes: []catalog.HealthChange{change}}
 		},

@@ -42,8 +42,8 @@ var (
 	ErrNameTaken = &Error{"name-taken", "the replica name is taken; choose another with --name, or remove the old replica with federator leave"}
 	// The service in this cluster is owned by another source.
 	ErrSourceTaken = &Error{"source-taken", "the service is owned by another source in this cluster"}
-	// A fencing term or health version is older than the one agreed on.
-	ErrStale = &Error{"stale", "stale term: another replica owns this cluster now"}
+	// A fencing tenure or health version is older than the one agreed on.
+	ErrStale = &Error{"stale", "stale tenure: another replica owns this cluster now"}
 	// A compare-and-set found another generation than expected.
 	ErrConflict = &Error{"conflict", "changed meanwhile; read it again and retry"}
 	// A clock is more than [MaxClockSkew] ahead.

@@ -83,12 +83,12 @@ func TestFullDiskAtFirstStartIsRetried(t *testing.T) {
 // With hashicorp/raft's pipelining, a follower that rejects one of several requests in flight never receives another entry. Here
 // the requests to c are held back until its disk is full, so that it rejects them. It must catch up once there is space.
 func TestFollowerCatchesUpAfterRejectingEntries(t *testing.T) {
-	g := newGate()
+	g := newValve()
 	r := newTestRegion(t, func(o *Options) {
 		o.Timing.Heartbeat = time.Second
 		if o.RaftID == "c.dc" { // long timeouts keep c from starting an election while it receives nothing
 			o.Timing.Heartbeat, o.Timing.Lease = pausedLeaderLease, pausedLeaderLease
-			o.Stream = gatedStream{o.Stream, g}
+			o.Stream = heldStream{o.Stream, g}
 		}
 	})
 	dir := filepath.Join(t.TempDir(), "small")

@@ -13,34 +13,34 @@ import (
 	"github.com/federator/federator/test/support/await"
 )
 
-// gate delays a replica's incoming and outgoing traffic and releases it later, like the sockets of a paused process.
-type gate struct {
+// valve delays a replica's incoming and outgoing traffic and releases it later, like the sockets of a paused process.
+type valve struct {
 	mu           sync.Mutex
 	reads, sends chan struct{} // closed while traffic passes
 	held         int           // the number of blocked reads
 }
 
-func newGate() *gate {
+func newValve() *valve {
 	open := make(chan struct{})
 	close(open)
-	return &gate{reads: open, sends: open}
+	return &valve{reads: open, sends: open}
 }
 
 // holdReads blocks incoming traffic.
-func (g *gate) holdReads() {
+func (g *valve) holdReads() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.reads = make(chan struct{})
 }
 
 // holdSends blocks outgoing traffic.
-func (g *gate) holdSends() {
+func (g *valve) holdSends() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sends = make(chan struct{})
 }
 
-func (g *gate) reopen() {
+func (g *valve) reopen() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, passing := range []chan struct{}{g.reads, g.sends} {
@@ -52,7 +52,7 @@ func (g *gate) reopen() {
 	}
 }
 
-func (g *gate) passRead() {
+func (g *valve) passRead() {
 	g.mu.Lock()
 	open := g.reads
 	g.held++
@@ -63,7 +63,7 @@ func (g *gate) passRead() {
 	g.mu.Unlock()
 }
 
-func (g *gate) passSend() {
+func (g *valve) passSend() {
 	g.mu.Lock()
 	open := g.sends
 	g.mu.Unlock()
@@ -71,42 +71,42 @@ func (g *gate) passSend() {
 }
 
 // waiting is how many reads are held.
-func (g *gate) waiting() int {
+func (g *valve) waiting() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.held
 }
 
-// gatedStream passes Raft's connections through a gate.
-type gatedStream struct {
+// heldStream passes Raft's connections through a valve.
+type heldStream struct {
 	raft.StreamLayer
-	gate *gate
+	valve *valve
 }
 
-func (s gatedStream) Accept() (net.Conn, error) {
+func (s heldStream) Accept() (net.Conn, error) {
 	c, err := s.StreamLayer.Accept()
-	return gatedConn{c, s.gate}, err
+	return heldConn{c, s.valve}, err
 }
 
-func (s gatedStream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	s.gate.passSend()
+func (s heldStream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	s.valve.passSend()
 	c, err := s.StreamLayer.Dial(address, timeout)
-	return gatedConn{c, s.gate}, err
+	return heldConn{c, s.valve}, err
 }
 
-type gatedConn struct {
+type heldConn struct {
 	net.Conn
-	gate *gate
+	valve *valve
 }
 
-func (c gatedConn) Read(b []byte) (int, error) {
+func (c heldConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.gate.passRead()
+	c.valve.passRead()
 	return n, err
 }
 
-func (c gatedConn) Write(b []byte) (int, error) {
-	c.gate.passSend()
+func (c heldConn) Write(b []byte) (int, error) {
+	c.valve.passSend()
 	return c.Conn.Write(b)
 }
 
@@ -132,12 +132,12 @@ const pausedLeaderLease = time.Minute
 // barrierOnPausedLeader pauses the leader c until another replica leads, and then calls Barrier on c. If a slow machine prevented that
 // situation, it returns the reason.
 func barrierOnPausedLeader(t *testing.T) (setupFailure string) {
-	g := newGate()
+	g := newValve()
 	r := newRegion(t, func(o *Options) {
 		o.Timing.Heartbeat = time.Second
 		if o.RaftID == "c.dc" {
 			o.Timing.Heartbeat, o.Timing.Lease = pausedLeaderLease, pausedLeaderLease
-			o.Stream = gatedStream{o.Stream, g}
+			o.Stream = heldStream{o.Stream, g}
 		}
 	})
 	defer r.stopAll()

@@ -10,8 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/federator/federator/catalog"
 	"pgregory.net/rapid"
+
+	"github.com/federator/federator/catalog"
 )
 
 // mirror is a reference implementation of a stream's reader, which applies snapshots and deltas.
@@ -57,7 +58,7 @@ func drawCommand(t *rapid.T, now time.Time) Command {
 		drill.Schedule = "nightly"
 	}
 	end := &catalog.DrillEnd{Outcome: catalog.OutcomeStopped, Reason: name, At: now}
-	v := catalog.HealthVersion{Epoch: uint64(1 + n/3), Term: uint64(256*rapid.IntRange(0, 3).Draw(t, "term") + n), Seq: uint64(n)}
+	v := catalog.HealthVersion{Epoch: uint64(1 + n/3), Tenure: uint64(256*rapid.IntRange(0, 3).Draw(t, "term") + n), Seq: uint64(n)}
 	deleted := tombstone(object(name, region, uint64(1+n), now), region)
 	endpointIDs := []string{"e1", "e2", "e3"}[:n]
 	all := []Command{

@@ -18,8 +18,8 @@ import (
 const (
 	// checkTimeout ends a check before the next round.
 	checkTimeout = 900 * time.Millisecond
-	// maxSilentChecks is how many checks in a row a ready Envoy may leave unanswered.
-	maxSilentChecks = 2
+	// maxUnansweredChecks is how many checks in a row a ready Envoy may leave unanswered.
+	maxUnansweredChecks = 2
 	// forgetAfter is how long an Envoy stays known while it is neither connected nor ready.
 	forgetAfter = time.Minute
 	// replacedFor is how long the former registration of an Envoy stays known. Its addresses are unhealthy meanwhile,
@@ -53,7 +53,7 @@ type Connection struct {
 type outcome int
 
 const (
-	silent outcome = iota
+	unanswered outcome = iota
 	ready
 	// unready means that nothing listens, or something else than an Envoy.
 	unready
@@ -65,9 +65,9 @@ const (
 type envoyState struct {
 	healthy, draining bool
 	// answered is true once a check has reached it. Until then a firewall may be in the way.
-	answered     bool
-	silentChecks int
-	lastAlive    time.Time
+	answered         bool
+	unansweredChecks int
+	lastAlive        time.Time
 	// since is when it became known.
 	since time.Time
 	// unloadedSecrets are those of its last connection.
@@ -77,19 +77,19 @@ type envoyState struct {
 // after returns the state after a check. An Envoy serves without a replica, so its xDS stream counts only
 // as long as checks have never reached it.
 func (s envoyState) after(result outcome, connected bool, now time.Time) envoyState {
-	s.draining = result == draining || s.draining && result == silent
+	s.draining = result == draining || s.draining && result == unanswered
 	switch {
 	case result == ready || result == draining:
 		s.healthy = result == ready
 		s.answered = true
-		s.silentChecks = 0
+		s.unansweredChecks = 0
 	case !s.answered:
 		s.healthy = connected
 	case result == unready:
 		s.healthy = false
 	default:
-		s.silentChecks++
-		s.healthy = s.healthy && s.silentChecks <= maxSilentChecks
+		s.unansweredChecks++
+		s.healthy = s.healthy && s.unansweredChecks <= maxUnansweredChecks
 	}
 	if s.healthy || connected {
 		s.lastAlive = now
@@ -184,7 +184,7 @@ func isRoutable(a netip.Addr) bool { return a.IsGlobalUnicast() || a.IsLoopback(
 func checkReadiness(ctx context.Context, at netip.AddrPort) outcome {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+at.String()+ingress.ReadyPath, nil)
 	if err != nil {
-		return silent
+		return unanswered
 	}
 	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10}
 	response, err := transport.RoundTrip(request)
@@ -192,7 +192,7 @@ func checkReadiness(ctx context.Context, at netip.AddrPort) outcome {
 		return unready
 	}
 	if err != nil {
-		return silent
+		return unanswered
 	}
 	_ = response.Body.Close()
 	switch response.StatusCode {

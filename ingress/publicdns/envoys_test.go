@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { leaks.Main(m) }
 // Each step is the result of a check (ready, unready, draining, silent), in upper case while the Envoy has an xDS stream.
 // The health after each is +, - or, once the Envoy is forgotten, a dot. Steps are 25 s apart.
 func TestTheHealthOfAnEnvoy(t *testing.T) {
-	outcomes := map[string]outcome{"r": ready, "u": unready, "d": draining, "s": silent}
+	outcomes := map[string]outcome{"r": ready, "u": unready, "d": draining, "s": unanswered}
 	for name, c := range map[string]struct{ steps, want string }{
 		"killed":                      {"Ruuu", "+--."},
 		"draining":                    {"RUUUUR", "+----+"},
@@ -125,7 +125,7 @@ func TestReadinessChecks(t *testing.T) {
 	status.Store(0)
 	short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	if got := checkReadiness(short, at); got != silent {
+	if got := checkReadiness(short, at); got != unanswered {
 		t.Errorf("no answer: found outcome %d", got)
 	}
 }

@@ -1,8 +1,8 @@
 // Package deadnodes finds the dead nodes of a Kubernetes cluster in two seconds. Kubernetes keeps their pods ready for 40 to 50.
 //
 // A node's witnesses are its kubelet's port, and one ready, exported pod from each of a few namespaces. A witness is trusted only
-// after it has answered, and a refusal is an answer. Each round probes one trusted witness of a node. If that is silent, the next
-// rounds probe all of them. The node is dead after four silent rounds, until any witness answers. Two rules prevent mistakes. At
+// after it has answered, and a refusal is an answer. Each round probes one trusted witness of a node. If that is unanswered, the next
+// rounds probe all of them. The node is dead after four unanswered rounds, until any witness answers. Two rules prevent mistakes. At
 // least two witnesses must be trusted, because a deleted pod, a NetworkPolicy or a firewall rule silences only one. And a round
 // counts only if at least half of its nodes answer, because otherwise the fault is probably the prober's own.
 //
@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// silentRounds makes the probes of a dead node span 1.2 s, so that an outage of a second withdraws nothing.
-	silentRounds = 4
+	// unansweredRounds makes the probes of a dead node span 1.2 s, so that an outage of a second withdraws nothing.
+	unansweredRounds = 4
 	// maxMissed ends a withdrawal after two minutes. If Kubernetes still has ready pods on the node, it is in contact with it.
 	maxMissed = 300
 	// nodesPerRound limits the cost. A larger cluster's nodes take turns, so that a death is noticed later.
@@ -48,10 +48,10 @@ type node struct {
 	trusted []netip.AddrPort // the witnesses that answered the last review in which any did
 	// untilReview counts the turns in which one witness is enough. A review probes all witnesses.
 	untilReview int
-	missed      int // consecutive silent rounds
+	missed      int // consecutive unanswered rounds
 }
 
-func (n *node) isDead() bool    { return n.missed >= silentRounds }
+func (n *node) isDead() bool    { return n.missed >= unansweredRounds }
 func (n *node) isSuspect() bool { return n.missed > 0 && !n.isDead() }
 
 // witnesses returns the addresses for a review. Pods on the host's network share the kubelet's address, and add nothing.
@@ -113,7 +113,7 @@ func (d *detector) locate(service catalog.ServiceName, next Location) {
 	}
 }
 
-// plan returns the probes of the next round. sample has the nodes whose turn it is, and suspects the others that were just silent.
+// plan returns the probes of the next round. sample has the nodes whose turn it is, and suspects the others that were just unanswered.
 func (d *detector) plan() (sample, suspects []visit) {
 	if len(d.waiting) < nodesPerRound { // a few remaining nodes would be no sample of the cluster
 		// Names often sort by zone, and a dead zone must not fill a sample.

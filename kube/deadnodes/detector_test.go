@@ -22,12 +22,12 @@ func serviceIn(namespace int) catalog.ServiceName {
 	return catalog.ServiceName{Namespace: fmt.Sprint("ns", namespace), Name: "web"}
 }
 
-// silence reports whether a witness does not answer.
-type silence func(node, namespace int) bool
+// unanswered reports whether a witness does not answer.
+type unanswered func(node, namespace int) bool
 
 func nothing(int, int) bool { return false }
 
-func nodes(all ...int) silence { return func(node, _ int) bool { return slices.Contains(all, node) } }
+func nodes(all ...int) unanswered { return func(node, _ int) bool { return slices.Contains(all, node) } }
 
 func clusterOf(size, namespaces int) *detector {
 	d := newDetector()
@@ -42,7 +42,7 @@ func clusterOf(size, namespaces int) *detector {
 }
 
 // play runs rounds, and returns the largest number of probes in one of them.
-func (d *detector) play(rounds int, isSilent silence) (most int) {
+func (d *detector) play(rounds int, isSilent unanswered) (most int) {
 	for range rounds {
 		sample, suspects := d.plan()
 		probes := 0
@@ -72,11 +72,11 @@ func TestDetector(t *testing.T) {
 	kubelets := func(_, namespace int) bool { return namespace == kubelet }
 	podsOf0 := func(node, namespace int) bool { return node == 0 && namespace != kubelet }
 	firstPodOf0 := func(node, namespace int) bool { return node == 0 && namespace == 0 }
-	either := func(a, b silence) silence { return func(n, ns int) bool { return a(n, ns) || b(n, ns) } }
+	either := func(a, b unanswered) unanswered { return func(n, ns int) bool { return a(n, ns) || b(n, ns) } }
 	type step struct {
-		rounds int
-		silent silence
-		dead   []string
+		rounds     int
+		unanswered unanswered
+		dead       []string
 	}
 	calm, node0 := step{2, nothing, nil}, []string{"0"}
 	for name, tc := range map[string]struct {
@@ -103,7 +103,7 @@ func TestDetector(t *testing.T) {
 		d := clusterOf(4, tc.namespaces)
 		for i, s := range tc.steps {
 			for range s.rounds {
-				d.play(1, s.silent)
+				d.play(1, s.unanswered)
 				if s.dead == nil && d.dead() != nil {
 					t.Fatalf("%s, step %d: %v are dead, want none", name, i, d.dead())
 				}
@@ -137,7 +137,7 @@ func TestDetectorLimitsItsProbesInALargeCluster(t *testing.T) {
 	if most := d.play(pass, nothing); most != nodesPerRound {
 		t.Errorf("a round at rest has %d probes, want %d", most, nodesPerRound)
 	}
-	most := d.play(pass+silentRounds, func(node, _ int) bool { return node < zone })
+	most := d.play(pass+unansweredRounds, func(node, _ int) bool { return node < zone })
 	if len(d.dead()) != zone || most > 1500 {
 		t.Errorf("%d of a zone's %d nodes are dead, after up to %d probes in a round", len(d.dead()), zone, most)
 	}

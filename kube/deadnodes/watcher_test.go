@@ -33,7 +33,7 @@ func withdraw(w *Watcher, namespace int, headless bool, nodes ...int) (health []
 
 func TestWatcher(t *testing.T) {
 	const healthy, unhealthy, draining = catalog.Healthy, catalog.Unhealthy, catalog.Draining
-	silent := errors.New("no answer")
+	unanswered := errors.New("no answer")
 	for name, tc := range map[string]struct {
 		network  string
 		err      error // of the probes of node 0, after a second
@@ -41,13 +41,13 @@ func TestWatcher(t *testing.T) {
 		nodes    []int
 		want     []catalog.Health
 	}{
-		"one of two pods":        {"10.0.0.0/8", silent, false, []int{0, 1}, []catalog.Health{unhealthy, healthy}},
+		"one of two pods":        {"10.0.0.0/8", unanswered, false, []int{0, 1}, []catalog.Health{unhealthy, healthy}},
 		"no route":               {"10.0.0.0/8", syscall.EHOSTUNREACH, true, []int{0, 1}, []catalog.Health{unhealthy, healthy}},
-		"the last pod":           {"10.0.0.0/8", silent, false, []int{0}, []catalog.Health{draining}},
-		"the last headless pod":  {"10.0.0.0/8", silent, true, []int{0}, []catalog.Health{healthy}},
+		"the last pod":           {"10.0.0.0/8", unanswered, false, []int{0}, []catalog.Health{draining}},
+		"the last headless pod":  {"10.0.0.0/8", unanswered, true, []int{0}, []catalog.Health{healthy}},
 		"a refusal":              {"10.0.0.0/8", syscall.ECONNREFUSED, false, []int{0, 1}, []catalog.Health{healthy, healthy}},
 		"no file descriptors":    {"10.0.0.0/8", syscall.EMFILE, false, []int{0, 1}, []catalog.Health{healthy, healthy}},
-		"outside of the network": {"10.0.1.0/24", silent, false, []int{0, 1}, []catalog.Health{healthy, healthy}},
+		"outside of the network": {"10.0.1.0/24", unanswered, false, []int{0, 1}, []catalog.Health{healthy, healthy}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/federator/federator/locality"
 )
 
-// This file lists endpoints of other networks, which pods cannot reach directly. It uses three terms:
+// This file lists endpoints of other networks, which pods cannot reach directly. It uses three words:
 //   - A slot is a small number that a cluster gives each of its endpoints. The endpoints of a large service share slots.
 //   - A lane is a pair of ports on every local gateway that forwards to one slot and service port.
 //   - An entrance is a gateway's address with a lane's port. A slice lists it in place of the endpoint.

@@ -25,7 +25,7 @@ func (w *Writer) Nudge(services []catalog.ServiceName) {
 }
 
 // writeNudges runs until ctx ends.
-func (w *Writer) writeNudges(ctx context.Context, t *term) error {
+func (w *Writer) writeNudges(ctx context.Context, t *leadership) error {
 	for {
 		select {
 		case <-ctx.Done():

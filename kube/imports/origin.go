@@ -46,7 +46,7 @@ type Origin struct {
 }
 
 // String returns the annotation's value. It starts with the federation or "-". Each cluster follows in order, as
-// "cluster=region@epoch.seq/epoch.term.seq", with the suffix "!" if it is gone.
+// "cluster=region@epoch.seq/epoch.tenure.seq", with the suffix "!" if it is gone.
 func (o Origin) String() string {
 	var b strings.Builder
 	b.WriteString(cmp.Or(o.Federation, "-"))
@@ -75,7 +75,7 @@ func ParseOrigin(s string) (Origin, error) {
 		var p Point
 		p.Region, rest, _ = strings.Cut(rest, "@")
 		rest, p.Gone = strings.CutSuffix(rest, "!")
-		if !ok || !scan(rest, "./..", &p.Catalog.Epoch, &p.Catalog.Seq, &p.Health.Epoch, &p.Health.Term, &p.Health.Seq) {
+		if !ok || !scan(rest, "./..", &p.Catalog.Epoch, &p.Catalog.Seq, &p.Health.Epoch, &p.Health.Tenure, &p.Health.Seq) {
 			return Origin{}, fmt.Errorf("origin %q: expected CLUSTER=REGION@EPOCH.SEQ/EPOCH.TERM.SEQ, found %q", s, f)
 		}
 		o.Points[cluster] = p

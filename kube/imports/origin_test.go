@@ -78,10 +78,10 @@ func TestStaleWriterLeavesExportsAlone(t *testing.T) {
 // A writer with the same catalog version but an older health version must not mark a failed endpoint as ready.
 func TestStaleWriterDoesNotRevertHealth(t *testing.T) {
 	s := newImportingCluster(t, backend("west-1@us-west/a", healthy(1), unhealthy(1)))
-	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 9}
+	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Tenure: 2, Seq: 9}
 	s.settle(t)
 	s.in.Knowledge = knowledgeAt(1)
-	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Term: 2, Seq: 8} // from before the second endpoint failed
+	s.in.Knowledge.Health["west-1"] = catalog.HealthVersion{Epoch: 1, Tenure: 2, Seq: 8} // from before the second endpoint failed
 	s.setExports(t, backend("west-1@us-west/a", healthy(2)))
 
 	// Make plans the writes. Behind names a cluster for which the objects are newer than the writer's data.
@@ -127,7 +127,7 @@ func TestOriginRoundTrip(t *testing.T) {
 		"west-1": {
 			Region:  "us-west",
 			Catalog: catalog.Version{Epoch: 5, Seq: 100},
-			Health:  catalog.HealthVersion{Epoch: 5, Term: 2, Seq: 33},
+			Health:  catalog.HealthVersion{Epoch: 5, Tenure: 2, Seq: 33},
 		},
 		"a.b": {Region: "us-east", Gone: true},
 	}}

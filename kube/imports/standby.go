@@ -78,7 +78,7 @@ func (w *Writer) standBy(ctx context.Context) {
 
 // repair makes the writes to the slices of a broken import or kept name, and those to its derived Service that they depend on.
 func (w *Writer) repair(ctx context.Context, name catalog.ServiceName, limit *rate.Limiter) error {
-	in, _ := w.input(newTerm(w.own), name, knowledgeAge)
+	in, _ := w.input(newLeadership(w.own), name, knowledgeAge)
 	hasClients := in.Facts.Import != nil && len(in.Facts.Import.Spec.IPs) > 0
 	needsRepair := hasClients && in.isBroken() || in.isKeptNameBroken()
 	if !needsRepair {

@@ -83,13 +83,13 @@ func TestDeadServiceIsWrittenBeforeOthersArePlanned(t *testing.T) {
 		}{{states: healthy(3), writes: false}, {states: unhealthy(3), writes: true}} {
 			fed.export(t, allServices(tt.states)...)
 			api.clearWrites()
-			term := newTerm(fed.Catalog) // a writer's state, with an empty queue
-			standby.queueAll(term)
-			name, urgency, _ := term.queue.next(t.Context())
-			standby.handle(t.Context(), term, name, urgency)
-			if got := api.written(); (len(got) > 0) != tt.writes || term.queue.unplannedCount != 9 {
+			leadership := newLeadership(fed.Catalog) // a writer's state, with an empty queue
+			standby.queueAll(leadership)
+			name, urgency, _ := leadership.queue.next(t.Context())
+			standby.handle(t.Context(), leadership, name, urgency)
+			if got := api.written(); (len(got) > 0) != tt.writes || leadership.queue.unplannedCount != 9 {
 				t.Errorf("%s, and 9 of 10 services not looked at yet: expected writes %v, found %v, and %d not looked at",
-					tt.states, tt.writes, got, term.queue.unplannedCount)
+					tt.states, tt.writes, got, leadership.queue.unplannedCount)
 			}
 		}
 	})

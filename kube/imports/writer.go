@@ -85,7 +85,7 @@ type Writer struct {
 	onePort  atomic.Bool // see [Input.onePort]
 	hasIstio atomic.Bool
 
-	leading atomic.Pointer[term] // nil unless this replica holds the Lease
+	leading atomic.Pointer[leadership] // nil unless this replica holds the Lease
 
 	mu        sync.Mutex
 	knowledge *Knowledge
@@ -97,8 +97,8 @@ type needed struct {
 	synced   cache.InformerSynced
 }
 
-// term holds the state for one period of holding the Lease.
-type term struct {
+// leadership holds the state for one period of holding the Lease.
+type leadership struct {
 	queue *queue
 	// planners limits concurrent planning, so that a change to all services does not use every CPU.
 	planners chan struct{}
@@ -237,7 +237,7 @@ func (w *Writer) LookAll() {
 }
 
 // queueAll includes services that are no longer exported but still have objects, so that those objects are deleted.
-func (w *Writer) queueAll(t *term) {
+func (w *Writer) queueAll(t *leadership) {
 	for _, s := range w.cfg.Catalog.Services() {
 		t.queue.add(s.Name)
 	}

@@ -132,7 +132,7 @@ func (a *Applied) sets() []*catalog.EndpointSet {
 
 // store writes the answers that differ from the stored addresses, and reports whether none is left.
 func (a *Applied) store(ctx context.Context) (done bool) {
-	term, owner := a.lease()
+	tenure, owner := a.lease()
 	done = true
 	for _, set := range a.sets() {
 		for _, name := range hostnames.Names(set) {
@@ -147,7 +147,7 @@ func (a *Applied) store(ctx context.Context) (done bool) {
 			if !owner {
 				return false
 			}
-			cmd := &state.SetHostAddresses{Cluster: a.self.Cluster, Term: term, Service: set.Service, Host: name, Addresses: status.Addresses}
+			cmd := &state.SetHostAddresses{Cluster: a.self.Cluster, Tenure: tenure, Service: set.Service, Host: name, Addresses: status.Addresses}
 			err := a.propose(ctx, cmd)
 			if err == nil {
 				continue
@@ -168,14 +168,14 @@ func (a *Applied) propose(ctx context.Context, cmd state.Command) error {
 	return a.region.Write(ctx, cmd)
 }
 
-// lease returns the term of the cluster's health owner, and whether that is this replica.
-func (a *Applied) lease() (term uint64, owner bool) {
+// lease returns the tenure of the cluster's health owner, and whether that is this replica.
+func (a *Applied) lease() (tenure uint64, owner bool) {
 	a.catalog.Records(a.self.Region, catalog.RecordCluster, func(r *catalog.Record) bool {
 		if r.Cluster.Name == a.self.Cluster {
-			term = r.Cluster.HealthTerm
+			tenure = r.Cluster.HealthTenure
 			owner = r.Cluster.HealthOwner == a.self.Name
 		}
 		return true
 	})
-	return term, owner
+	return tenure, owner
 }

@@ -12,8 +12,8 @@ import (
 const (
 	// answerTimeout is how long a replica may take to answer an update. The client then tries the others.
 	answerTimeout = 4 * time.Second
-	// silenceTimeout is how long a replica may send nothing. The new health owner probes the endpoints meanwhile.
-	silenceTimeout = 2*ReportEvery + 5*time.Second
+	// readTimeout is how long a replica may send nothing. The new health owner probes the endpoints meanwhile.
+	readTimeout = 2*ReportEvery + 5*time.Second
 )
 
 var errNoAnswer = errors.New("the replica did not answer in time")
@@ -141,7 +141,7 @@ func (conn *connection) write(message any) error {
 // read passes on the replica's reports until the connection fails.
 func (conn *connection) read(ctx context.Context, reports chan<- *Report) error {
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
 			return err
 		}
 		report := new(Report)

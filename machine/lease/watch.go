@@ -48,7 +48,7 @@ func (c *Client) watch(ctx context.Context, conn *connection) error {
 	defer abort()
 	defer context.AfterFunc(ctx, abort)()
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
 			return err
 		}
 		var report Report

@@ -67,7 +67,7 @@ func newClient(grant machinetoken.Grant, instance uint64, from netip.Addr, send 
 func (c *client) renew(now time.Time) { c.renewed.Store(int64(now.Sub(c.opened))) }
 
 func (c *client) contact(now time.Time) contact {
-	known := contact{silent: now.Sub(c.opened) - time.Duration(c.renewed.Load())}
+	known := contact{sinceFrame: now.Sub(c.opened) - time.Duration(c.renewed.Load())}
 	if !c.closed.IsZero() {
 		known.isClosed = true
 		known.closed = now.Sub(c.closed)

@@ -9,6 +9,6 @@
 // expire. Its endpoint is probed instead, and is removed only long after the probes have failed. The probes
 // in probes.go also withdraw the endpoint of an overdue machine before its lease ends.
 //
-// rules.go has the decisions as pure functions. A table applies them to all leases of one term. It does
+// rules.go has the decisions as pure functions. A table applies them to all leases of one tenure. It does
 // no I/O and reads no clock. The [Keeper] connects it to the machines, the prober and the publisher.
 package leases

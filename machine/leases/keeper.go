@@ -94,7 +94,7 @@ func New(c Config) *Keeper {
 	}
 }
 
-// Run implements [source.Source] for one term of this replica as the health owner. It reports nothing, and
+// Run implements [source.Source] for one tenure of this replica as the health owner. It reports nothing, and
 // does no work at rest, until the cluster has a machine.
 func (k *Keeper) Run(ctx context.Context, out func(source.Update)) error {
 	watch := k.Catalog.Watch()
@@ -180,7 +180,7 @@ func (k *Keeper) changeAndWake(do func(now time.Time)) {
 	wait.Wake(k.wake)
 }
 
-// open starts a term with the endpoints that are published.
+// open starts a tenure with the endpoints that are published.
 func (k *Keeper) open() *table {
 	published := func(name catalog.ServiceName) (catalog.Backend, bool) {
 		return k.Catalog.Part(k.Self.Region, k.setKey(name))
@@ -208,7 +208,7 @@ func (k *Keeper) open() *table {
 	return t
 }
 
-// close ends a term, and sends the machines on.
+// close ends a tenure, and sends the machines on.
 func (k *Keeper) close() {
 	last := k.redirect(k.Self.Cluster)
 	k.change(func(time.Time) {

@@ -9,7 +9,7 @@ import (
 	"github.com/federator/federator/internal/scrape"
 )
 
-// counts outlast the terms.
+// counts outlast the tenures.
 type counts struct {
 	ended   map[string]uint64 // by reason
 	refused uint64

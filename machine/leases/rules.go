@@ -21,12 +21,12 @@ const (
 
 // contact is what the replica knows of a client.
 type contact struct {
-	// silent is the time since its last frame, and closed that since its connection ended.
-	silent, closed time.Duration
-	isClosed       bool
+	// sinceFrame is the time since its last frame, and closed that since its connection ended.
+	sinceFrame, closed time.Duration
+	isClosed           bool
 }
 
-func (c contact) isOverdue() bool { return c.isClosed || c.silent >= overdueAfter }
+func (c contact) isOverdue() bool { return c.isClosed || c.sinceFrame >= overdueAfter }
 
 // verdict is what happens to a lease.
 type verdict int
@@ -44,7 +44,7 @@ func judge(c contact, fault bool) verdict {
 		return keep
 	case fault:
 		return hold
-	case c.silent >= expireAfter, c.isClosed && c.closed >= reconnectWithin:
+	case c.sinceFrame >= expireAfter, c.isClosed && c.closed >= reconnectWithin:
 		return end
 	}
 	return keep

@@ -13,14 +13,14 @@ func TestTheLeaseOfASilentClient(t *testing.T) {
 		fault   bool
 		want    verdict
 	}{
-		"between two renewals":            {contact{silent: lease.RenewEvery}, false, keep},
-		"between two renewals in a fault": {contact{silent: lease.RenewEvery}, true, keep},
-		"one renewal is missing":          {contact{silent: 2 * lease.RenewEvery}, false, keep},
-		"one is missing in a fault":       {contact{silent: 2 * lease.RenewEvery}, true, hold},
-		"expired":                         {contact{silent: 4 * time.Second}, false, end},
-		"expired in a fault":              {contact{silent: time.Hour}, true, hold},
-		"it may be reconnecting":          {contact{silent: 2 * time.Second, closed: time.Second, isClosed: true}, false, keep},
-		"it has not reconnected":          {contact{silent: 2 * time.Second, closed: 2 * time.Second, isClosed: true}, false, end},
+		"between two renewals":            {contact{sinceFrame: lease.RenewEvery}, false, keep},
+		"between two renewals in a fault": {contact{sinceFrame: lease.RenewEvery}, true, keep},
+		"one renewal is missing":          {contact{sinceFrame: 2 * lease.RenewEvery}, false, keep},
+		"one is missing in a fault":       {contact{sinceFrame: 2 * lease.RenewEvery}, true, hold},
+		"expired":                         {contact{sinceFrame: 4 * time.Second}, false, end},
+		"expired in a fault":              {contact{sinceFrame: time.Hour}, true, hold},
+		"it may be reconnecting":          {contact{sinceFrame: 2 * time.Second, closed: time.Second, isClosed: true}, false, keep},
+		"it has not reconnected":          {contact{sinceFrame: 2 * time.Second, closed: 2 * time.Second, isClosed: true}, false, end},
 		"disconnected in a fault":         {contact{isClosed: true}, true, hold},
 	} {
 		if got := judge(c.contact, c.fault); got != c.want {

@@ -47,7 +47,7 @@ func (s *session) readHello(hello *lease.Hello) error {
 	if _, err := s.frames.Read(hello, lease.MaxHello); err != nil {
 		return fmt.Errorf("read the machine's hello: %w", err)
 	}
-	return s.conn.SetReadDeadline(time.Time{}) // the sweep ends a silent connection
+	return s.conn.SetReadDeadline(time.Time{}) // the sweep ends a connection without frames
 }
 
 // send queues a report. After one with a refusal, the connection is closed.

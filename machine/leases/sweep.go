@@ -14,7 +14,7 @@ const (
 	maxPause   = time.Second - wait.IdleStep
 	// reviewEvery is how often refused registrations, held leases and unpublished changes are looked at.
 	reviewEvery = time.Second
-	// dismissAfter is how long a silent client keeps its connection, if its leases have not ended.
+	// dismissAfter is how long a client that sends nothing keeps its connection, if its leases have not ended.
 	dismissAfter = time.Minute
 )
 
@@ -23,7 +23,7 @@ const (
 //
 // Silence must end the lease of a dead machine within seconds, but a fault near the replica must not empty a service. Three
 // signs point to such a fault: this process was paused and could not read renewals, it has no Raft leader and may be cut
-// off, or many machines fell silent together. Overdue leases are then held and probed. All clients are counted before any
+// off, or many machines stopped renewing together. Overdue leases are then held and probed. All clients are counted before any
 // is judged, because the first machines of a partition would otherwise expire as single failures. The suspicion outlasts
 // its last sign by faultLasts, so that the machines have time to reconnect.
 func (t *table) sweep(now time.Time, paused time.Duration, hasLeader bool, replicas []string) {
@@ -38,7 +38,7 @@ func (t *table) sweep(now time.Time, paused time.Duration, hasLeader bool, repli
 		}
 	}
 	hearsMachines := len(overdue) < len(t.clients)
-	if many := t.noteSilence(overdue, now); many || paused >= maxPause || !hasLeader {
+	if many := t.noteOverdue(overdue, now); many || paused >= maxPause || !hasLeader {
 		t.faultUntil = now.Add(faultLasts)
 	}
 	for _, c := range overdue {
@@ -80,9 +80,9 @@ func (t *table) attend(c *client, review bool, replicas []string, now time.Time)
 	}
 }
 
-// noteSilence marks the services of which many machines are newly overdue, and reports whether that is true of the cluster.
+// noteOverdue marks the services of which many machines are newly overdue, and reports whether that is true of the cluster.
 // Held leases do not count, so that an earlier fault does not delay the end of a later lease.
-func (t *table) noteSilence(overdue []*client, now time.Time) bool {
+func (t *table) noteOverdue(overdue []*client, now time.Time) bool {
 	if len(overdue) == 0 {
 		return false
 	}
@@ -100,8 +100,8 @@ func (t *table) noteSilence(overdue []*client, now time.Time) bool {
 			machines[c.origin] = true
 		}
 	}
-	for s, silent := range byService {
-		if isMany(len(silent), s.machines()) {
+	for s, late := range byService {
+		if isMany(len(late), s.machines()) {
 			s.faultUntil = now.Add(faultLasts)
 		}
 	}
@@ -142,7 +142,7 @@ func (t *table) judgeOverdue(c *client, now time.Time) {
 			t.noteLoss(Loss{Service: e.Service, At: now, Machine: e.Address})
 		}
 	}
-	if known.isClosed && !undecided || known.silent >= dismissAfter {
+	if known.isClosed && !undecided || known.sinceFrame >= dismissAfter {
 		t.dismiss(c, goodbye("the machine did not renew its leases"), now)
 	}
 }

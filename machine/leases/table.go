@@ -11,7 +11,7 @@ import (
 	"github.com/federator/federator/source/setmerge"
 )
 
-// table has the leases of one term of a health owner. It is not safe for concurrent use.
+// table has the leases of one tenure of a health owner. It is not safe for concurrent use.
 type table struct {
 	cluster string
 	// published returns the cluster's set of a service, and its health.
@@ -36,7 +36,7 @@ type table struct {
 	machines map[string]int
 	size     int
 
-	// complete is true once the table has adopted everything that Raft had at the start of the term.
+	// complete is true once the table has adopted everything that Raft had at the start of the tenure.
 	complete  bool
 	hasLeader bool
 	// reviewed is the time of the last sweep that looked at held leases.

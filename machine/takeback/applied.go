@@ -273,18 +273,18 @@ func (a *Applied) askOne(ctx context.Context, r catalog.Replica, epoch uint64) (
 	a.merging.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(answerWithin, cancel)
-	defer silence.Stop()
+	watchdog := time.AfterFunc(answerWithin, cancel)
+	defer watchdog.Stop()
 	stream, err := regionpb.NewCopiesClient(conn).ListApplied(ctx, request)
 	if err != nil {
 		return false, err
 	}
 	first, err := stream.Recv()
-	silence.Stop()
+	watchdog.Stop()
 	if err != nil { // release 0.8 refuses the call, and so is never taken to have an empty copy
 		return errors.Is(err, io.EOF), err
 	}
-	a.merging.Lock() // only now, so that the silent replicas are awaited together, and a copy is transferred only once
+	a.merging.Lock() // only now, so that the unresponsive replicas are awaited together, and a copy is transferred only once
 	defer a.merging.Unlock()
 	copied := &appliedCopy{Version: replication.VersionFromPB(first.GetVersion())}
 	isNewest := copied.Version.Compare(a.base.Version) > 0 && copied.Version.Compare(a.base.written) >= 0
@@ -295,9 +295,9 @@ func (a *Applied) askOne(ctx context.Context, r catalog.Replica, epoch uint64) (
 		return false, nil
 	}
 	for size := 0; size <= maxEndpoints; {
-		silence.Reset(fetchWithin)
+		watchdog.Reset(fetchWithin)
 		next, err := stream.Recv()
-		silence.Stop()
+		watchdog.Stop()
 		if errors.Is(err, io.EOF) {
 			return false, a.merge(ctx, copied, r.Region)
 		}

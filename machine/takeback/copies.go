@@ -73,14 +73,14 @@ func (r *Restorer) fetchNewest(ctx context.Context) (newest *regionCopy, _ error
 func fetch(ctx context.Context, conn *grpc.ClientConn) (*regionCopy, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(answerWithin, cancel)
-	defer silence.Stop()
+	watchdog := time.AfterFunc(answerWithin, cancel)
+	defer watchdog.Stop()
 	stream, err := regionpb.NewCopiesClient(conn).ListRegistered(ctx, &regionpb.ListRegisteredRequest{})
 	if err != nil {
 		return nil, err
 	}
 	first, err := stream.Recv()
-	silence.Stop()
+	watchdog.Stop()
 	if errors.Is(err, io.EOF) {
 		return nil, nil
 	}

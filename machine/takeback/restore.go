@@ -86,13 +86,13 @@ func (r *Restorer) Restore(ctx context.Context) error {
 	}
 	r.writing.Store(true)
 	defer r.writing.Store(false)
-	terms := map[string]uint64{} // of the clusters whose lease was taken away
+	tenures := map[string]uint64{} // of the clusters whose lease was taken away
 	changed := 0
 	for key := range keys {
 		if len(r.commandsFor(key, copied.sets[key], gone)) == 0 {
 			continue
 		}
-		switch err := r.write(ctx, key, copied.sets[key], gone, terms); {
+		switch err := r.write(ctx, key, copied.sets[key], gone, tenures); {
 		case errors.Is(err, state.ErrInvalid), errors.Is(err, state.ErrSourceTaken):
 			// Another attempt would be rejected too, and one service must not keep the whole region from publishing.
 			r.Log.Warn("continuing without the endpoints that machines have registered for a service since the backup",
@@ -110,10 +110,10 @@ func (r *Restorer) Restore(ctx context.Context) error {
 }
 
 // write stores one service. It first takes the cluster's lease away, because a running health owner would withdraw endpoints
-// that it has no lease for. The term makes the write fail if the cluster has got another owner meanwhile.
+// that it has no lease for. The tenure makes the write fail if the cluster has got another owner meanwhile.
 func (r *Restorer) write(ctx context.Context, key catalog.SetKey, copied *catalog.EndpointSet, gone map[probe.Key]bool,
-	terms map[string]uint64) error {
-	if terms[key.Cluster] == 0 {
+	tenures map[string]uint64) error {
+	if tenures[key.Cluster] == 0 {
 		if err := r.Region.Write(ctx, &state.AddCluster{Cluster: key.Cluster}); err != nil { // it may have joined after the backup
 			return err
 		}
@@ -125,10 +125,10 @@ func (r *Restorer) write(ctx context.Context, key catalog.SetKey, copied *catalo
 		if err != nil {
 			return err
 		}
-		terms[key.Cluster] = grant.Term
+		tenures[key.Cluster] = grant.Tenure
 	}
 	for _, cmd := range r.commandsFor(key, copied, gone) {
-		cmd.Term = terms[key.Cluster]
+		cmd.Tenure = tenures[key.Cluster]
 		if err := r.Region.Write(ctx, cmd); err != nil {
 			return err
 		}

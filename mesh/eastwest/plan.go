@@ -46,18 +46,18 @@ type plan struct {
 // so a write that fails is planned again. A new leader starts with the zero value, and at worst
 // changes the generation once more than needed.
 type planner struct {
-	drainingSince map[string]time.Time // by name; draining and withdrawn
-	silentSince   map[silence]time.Time
-	takeoverSince time.Time // since when some gateway has been ready and advertised; zero if none is
+	drainingSince   map[string]time.Time // by name; draining and withdrawn
+	unansweredSince map[gatewayVersion]time.Time
+	takeoverSince   time.Time // since when some gateway has been ready and advertised; zero if none is
 
 	generation             catalog.TunnelGeneration
 	gatewaysAt, clientsAt  time.Time // when each part of the generation last changed
 	plannedAt, coveredUpTo time.Time // when Gateways was last planned to rise, and the same for a rise that happened
 }
 
-// silence includes the version, because a replica that has a gateway's stream rewrites its object
+// gatewayVersion includes the version, because a replica that has a gateway's stream rewrites its object
 // from time to time. The gateway then survives although the leader cannot reach it.
-type silence struct {
+type gatewayVersion struct {
 	name    string
 	version catalog.ObjectVersion
 }
@@ -70,7 +70,7 @@ func (p *planner) next(now time.Time, gateways []observed, generation catalog.Tu
 		if g.health.drained {
 			limit = deleteDrainedAfter
 		}
-		if since, silent := p.silentSince[silence{g.Name, g.version}]; silent && now.Sub(since) >= limit {
+		if since, isUnanswered := p.unansweredSince[gatewayVersion{g.Name, g.version}]; isUnanswered && now.Sub(since) >= limit {
 			out.remove = append(out.remove, g)
 		} else if g.health.state != "" && g.Withdrawn == (g.health.state == catalog.GatewayReady) {
 			out.toggle = append(out.toggle, g)
@@ -90,10 +90,10 @@ func (p *planner) next(now time.Time, gateways []observed, generation catalog.Tu
 
 func (p *planner) observeGateways(now time.Time, gateways []observed) {
 	drainingSince := map[string]time.Time{}
-	silentSince := map[silence]time.Time{}
+	unansweredSince := map[gatewayVersion]time.Time{}
 	takeover := false
 	for _, g := range gateways {
-		switch key := (silence{g.Name, g.version}); g.health.state {
+		switch key := (gatewayVersion{g.Name, g.version}); g.health.state {
 		case catalog.GatewayReady:
 			takeover = takeover || !g.Withdrawn && len(g.Advertise) > 0
 		case catalog.GatewayDraining:
@@ -101,11 +101,11 @@ func (p *planner) observeGateways(now time.Time, gateways []observed) {
 				drainingSince[g.Name] = cmp.Or(p.drainingSince[g.Name], now)
 			}
 		case catalog.GatewayUnreachable:
-			silentSince[key] = cmp.Or(p.silentSince[key], now)
+			unansweredSince[key] = cmp.Or(p.unansweredSince[key], now)
 		}
 	}
 	p.drainingSince = drainingSince
-	p.silentSince = silentSince
+	p.unansweredSince = unansweredSince
 	p.takeoverSince = cmp.Or(p.takeoverSince, now)
 	if !takeover {
 		p.takeoverSince = time.Time{}

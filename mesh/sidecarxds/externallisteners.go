@@ -30,9 +30,9 @@ import (
 	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
-// silenceTimeout is how long a sidecar waits for the first bytes on a port of HTTP or TLS, before it assumes that the
+// firstByteTimeout is how long a sidecar waits for the first bytes on a port of HTTP or TLS, before it assumes that the
 // server speaks first.
-const silenceTimeout = time.Second
+const firstByteTimeout = time.Second
 
 // outsideChains is [egressChains] with the external services. It keeps the chains of the former, so that a new
 // service closes no connection.
@@ -233,11 +233,11 @@ func (x externals) hops() (names []string) {
 }
 
 func (x externals) inspectionListener(port uint16, patient bool) *translate.Resource {
-	const others, silent, http = "others", "silent", "http"
+	const others, serverFirst, http = "others", "silent", "http"
 	name := inspectionName(port, patient)
 	l := envoy.InternalListener(name, []*listenerv3.FilterChain{
 		{Name: others, Filters: forwardTo(othersName)},
-		{Name: silent, Filters: slices.Insert(forwardTo(othersName), 0, requireGreeting())},
+		{Name: serverFirst, Filters: slices.Insert(forwardTo(othersName), 0, requireGreeting())},
 	})
 	l.StatPrefix = "external"
 	// A timeout skips the remaining filters, so only a connection whose program has spoken has a port in the matcher.
@@ -246,7 +246,7 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 		translate.ListenerFilter("http_inspector", &httpinspectorv3.HttpInspector{}),
 		restoreDestination(),
 	}
-	l.ListenerFiltersTimeout = durationpb.New(silenceTimeout)
+	l.ListenerFiltersTimeout = durationpb.New(firstByteTimeout)
 	l.ContinueOnListenerFiltersTimeout = true
 	if patient {
 		l.ListenerFiltersTimeout = durationpb.New(0)
@@ -254,9 +254,9 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 
 	undeclared := x.unlessAtGatewayHost(port, envoy.UseChain(others))
 	plaintext := undeclared
-	afterSilence := envoy.UseChain(others)
+	afterTimeout := envoy.UseChain(others)
 	if len(x.withGateway(port)) > 0 {
-		afterSilence = envoy.UseChain(silent)
+		afterTimeout = envoy.UseChain(serverFirst)
 	}
 	if len(x.targets(port, external.HTTP)) > 0 {
 		l.FilterChains = append(l.FilterChains, &listenerv3.FilterChain{
@@ -266,14 +266,14 @@ func (x externals) inspectionListener(port uint16, patient bool) *translate.Reso
 		plaintext = firstOf([]*xdsmatch.Option{{Predicate: isHTTP, OnMatch: envoy.UseChain(http)}}, plaintext)
 		if len(x.encrypted(port)) > 0 { // what the inspector does not recognize may be an invalid request that needs TLS
 			plaintext = envoy.UseChain(http)
-			afterSilence = envoy.UseChain(silent)
+			afterTimeout = envoy.UseChain(serverFirst)
 		}
 	}
 	names, chains, clusters := x.serverNames(port)
 	l.FilterChains = append(l.FilterChains, chains...)
 	isTLS := xdsmatch.Value("transport", &inputsv3.TransportProtocolInput{}, xdsmatch.Exact("tls"))
 	spoken := firstOf([]*xdsmatch.Option{{Predicate: isTLS, OnMatch: firstOf(names, undeclared)}}, plaintext)
-	l.FilterChainMatcher = byPort(map[uint16]*xdsmatch.Choice{port: spoken}, afterSilence)
+	l.FilterChainMatcher = byPort(map[uint16]*xdsmatch.Choice{port: spoken}, afterTimeout)
 
 	r := translate.Encode(name, l)
 	r.Clusters = slices.Sorted(slices.Values(append(clusters, othersName)))

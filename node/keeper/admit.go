@@ -12,14 +12,14 @@ import (
 	"github.com/federator/federator/internal/api/nodespb"
 )
 
-// gate admits the daemons. Any workload can reach the xDS port, but only the cluster's admin can start a pod in kube-system.
-type gate struct {
+// admission admits the daemons. Any workload can reach the xDS port, but only the cluster's admin can start a pod in kube-system.
+type admission struct {
 	nodespb.UnimplementedNodesServer
 	keeper *Keeper
 }
 
 // Follow implements [nodespb.NodesServer].
-func (g gate) Follow(stream Stream) error {
+func (g admission) Follow(stream Stream) error {
 	node, err := g.nodeOf(stream.Context())
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ func (g gate) Follow(stream Stream) error {
 }
 
 // nodeOf returns the node to which the API server has bound the caller's token.
-func (g gate) nodeOf(ctx context.Context) (string, error) {
+func (g admission) nodeOf(ctx context.Context) (string, error) {
 	tokens := metadata.ValueFromIncomingContext(ctx, kubenames.NodeTokenHeader)
 	// The certificate is checked first, so that other workloads cause no reviews.
 	if g.keeper.Cluster == nil || len(tokens) != 1 || !isDaemon(g.keeper.CallerOf(ctx)) {

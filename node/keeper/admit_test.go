@@ -41,7 +41,7 @@ func TestOnlyADaemonIsAdmitted(t *testing.T) {
 		{"a token that the API server refuses", daemon, daemon, "one", errors.New("refused"), codes.Unauthenticated},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			g := gate{keeper: New(Config{
+			g := admission{keeper: New(Config{
 				Cluster:  nodeByAddress{},
 				CallerOf: func(context.Context) identity.ID { return c.certificate },
 				Review:   func(context.Context, string) (identity.ID, string, error) { return c.token, c.node, c.err },

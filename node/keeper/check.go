@@ -21,8 +21,8 @@ import (
 var codeUnwatched = problem.Clients.Declare("node-unwatched", problem.Warning, "Node daemon does not work",
 	problem.See("installation.md#the-node-daemon"))
 
-// silentAfter is the age from which a report is not recent. A daemon at rest reports at least every 90 s.
-const silentAfter = 3 * time.Minute
+// flowsValidFor is the age from which a report is not recent. A daemon at rest reports at least every 90 s.
+const flowsValidFor = 3 * time.Minute
 
 // ListNodes implements [nodespb.KeepersServer].
 func (k *Keeper) ListNodes(context.Context, *nodespb.ListNodesRequest) (*nodespb.NodeList, error) {
@@ -37,7 +37,7 @@ func (k *Keeper) ownNodes() (all []*nodespb.Node) {
 	}
 	for _, name := range k.Cluster.Nodes() {
 		described := &nodespb.Node{Cluster: k.Self.Cluster, Name: name}
-		if n := k.nodes[name]; n != nil && time.Since(n.flowsAt) < silentAfter {
+		if n := k.nodes[name]; n != nil && time.Since(n.flowsAt) < flowsValidFor {
 			described.HasReport = true
 			described.Problem = brief.Clip(brief.ASCII(n.flows.Problem), 300, "...")
 			described.RescueProblem = brief.Clip(brief.ASCII(n.flows.RescueProblem), 300, "...")

@@ -110,7 +110,7 @@ func New(c Config) *Keeper {
 func (k *Keeper) Feature() feature.Feature {
 	return feature.Feature{
 		Run:               []func(context.Context) error{k.run, k.findDeadPods},
-		RegisterForEnvoys: func(r grpc.ServiceRegistrar) { nodespb.RegisterNodesServer(r, gate{keeper: k}) },
+		RegisterForEnvoys: func(r grpc.ServiceRegistrar) { nodespb.RegisterNodesServer(r, admission{keeper: k}) },
 		Register:          func(r grpc.ServiceRegistrar) { nodespb.RegisterKeepersServer(r, k) },
 		Snapshot:          func() feature.Snapshot { return &Snapshot{keeper: k} },
 	}

@@ -27,10 +27,10 @@ type Conn struct {
 }
 
 // newConn wraps a connection after a handshake that used a configuration from package
-// identity, and registers it with the guard, which closes it if the peer is no longer trusted, and with the gate, which closes it
+// identity, and registers it with the guard, which closes it if the peer is no longer trusted, and with the firewall, which closes it
 // in an isolation drill. onClose runs once, when it is closed.
 // On success the Conn owns the connection. On error the caller must close it.
-func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*Conn, error) {
+func newConn(c *tls.Conn, guard *identity.Guard, firewall *Firewall, onClose func()) (*Conn, error) {
 	state := c.ConnectionState()
 	conn := &Conn{Conn: c, protocol: state.NegotiatedProtocol}
 	release := func() {}
@@ -41,14 +41,14 @@ func newConn(c *tls.Conn, guard *identity.Guard, gate *Gate, onClose func()) (*C
 		}
 		conn.peer = id
 		conn.issuer, _, _ = identity.RegionOf(state.PeerCertificates[1]) // the region's CA, which the handshake has checked
-		leaveGate, err := gate.enter(conn, func() { _ = c.NetConn().Close() })
+		leaveFirewall, err := firewall.enter(conn, func() { _ = c.NetConn().Close() })
 		if err != nil {
 			return nil, err
 		}
 		// The guard closes the underlying connection, which never blocks. The owner of the Conn then gets an error and
 		// closes it.
 		untrack := guard.Track(c.NetConn(), state)
-		release = func() { untrack(); leaveGate() }
+		release = func() { untrack(); leaveFirewall() }
 	}
 	conn.close = sync.OnceValue(func() error {
 		release()

@@ -21,8 +21,8 @@ type Dialer struct {
 	TLS identity.TLS
 	// Guard closes connections whose peer is no longer trusted. It is required.
 	Guard *identity.Guard
-	// Gate can block peers. Optional.
-	Gate *Gate
+	// Firewall can block peers. Optional.
+	Firewall *Firewall
 }
 
 // ErrUnreachable is wrapped by errors of connecting, before any handshake.
@@ -45,7 +45,7 @@ func (d *Dialer) Dial(ctx context.Context, protocol, address string, authorise i
 	if err != nil {
 		return nil, err
 	}
-	c, err := newConn(t, d.Guard, d.Gate, func() {})
+	c, err := newConn(t, d.Guard, d.Firewall, func() {})
 	if err != nil {
 		_ = t.Close()
 		return nil, &DialError{address, err}

@@ -45,9 +45,9 @@ type Options struct {
 	Distrusted func(from netip.Addr)
 	// Guard closes connections whose peer is no longer trusted. It is required.
 	Guard *identity.Guard
-	// Gate can block authenticated peers. Optional.
-	Gate *Gate
-	Log  *slog.Logger
+	// Firewall can block authenticated peers. Optional.
+	Firewall *Firewall
+	Log      *slog.Logger
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 
@@ -272,7 +272,7 @@ func (p *Port) serve(ctx context.Context, raw net.Conn, slots *limiter, release 
 // the client just disconnected, as port scanners and load balancers do.
 func (p *Port) logHandshakeFailure(from net.Addr, err error) {
 	level := slog.LevelWarn
-	if errors.Is(err, io.EOF) || errors.Is(err, ErrShut) || errors.Is(err, syscall.ECONNRESET) || !p.warnings.Allow() {
+	if errors.Is(err, io.EOF) || errors.Is(err, ErrBlocked) || errors.Is(err, syscall.ECONNRESET) || !p.warnings.Allow() {
 		level = slog.LevelDebug
 	} else if !p.opt.Workloads && p.trustLag.explains(err, time.Now()) {
 		level = slog.LevelInfo
@@ -346,7 +346,7 @@ func (p *Port) admit(t *tls.Conn, release func()) (*Conn, error) {
 		}
 		release()
 	}
-	c, err := newConn(t, p.opt.Guard, p.opt.Gate, done)
+	c, err := newConn(t, p.opt.Guard, p.opt.Firewall, done)
 	if err != nil {
 		done()
 	}

@@ -120,7 +120,7 @@ func genSet() *rapid.Generator[*catalog.EndpointSet] {
 
 func genCluster() *rapid.Generator[*catalog.Cluster] {
 	return rapid.Custom(func(t *rapid.T) *catalog.Cluster {
-		c := &catalog.Cluster{Name: genLabel().Draw(t, "a") + "." + genLabel().Draw(t, "b"), HealthTerm: rapid.Uint64().Draw(t, "term"),
+		c := &catalog.Cluster{Name: genLabel().Draw(t, "a") + "." + genLabel().Draw(t, "b"), HealthTenure: rapid.Uint64().Draw(t, "term"),
 			Confirmed:   catalog.HealthVersion{Epoch: rapid.Uint64().Draw(t, "e"), Seq: rapid.Uint64().Draw(t, "s")},
 			SourceError: genText().Draw(t, "err"), StaleSince: genTime().Draw(t, "since")}
 		for range rapid.IntRange(0, 3).Draw(t, "prefixes") {

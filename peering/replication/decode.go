@@ -120,7 +120,7 @@ func VersionFromPB(p *pb.Version) catalog.Version {
 }
 
 func healthVersionFromPB(p *pb.HealthVersion) catalog.HealthVersion {
-	return catalog.HealthVersion{Epoch: p.GetEpoch(), Term: p.GetTerm(), Seq: p.GetSeq()}
+	return catalog.HealthVersion{Epoch: p.GetEpoch(), Tenure: p.GetTerm(), Seq: p.GetSeq()}
 }
 
 func (f *fields) health(field string, h pb.Health) catalog.Health {

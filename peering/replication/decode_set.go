@@ -199,12 +199,12 @@ func healthFromPB(p *pb.HealthTable) (*catalog.HealthTable, error) {
 func clusterFromPB(p *pb.Cluster) (*catalog.Cluster, error) {
 	var f fields
 	c := &catalog.Cluster{
-		Name:        f.cluster("name", p.GetName()),
-		HealthOwner: f.optionalLabel("health_owner", p.GetHealthOwner()),
-		HealthTerm:  p.GetHealthTerm(),
-		Confirmed:   healthVersionFromPB(p.GetConfirmed()),
-		SourceError: f.text("source_error", p.GetSourceError(), maxText),
-		StaleSince:  f.time("stale_since", p.GetStaleSince()),
+		Name:         f.cluster("name", p.GetName()),
+		HealthOwner:  f.optionalLabel("health_owner", p.GetHealthOwner()),
+		HealthTenure: p.GetHealthTerm(),
+		Confirmed:    healthVersionFromPB(p.GetConfirmed()),
+		SourceError:  f.text("source_error", p.GetSourceError(), maxText),
+		StaleSince:   f.time("stale_since", p.GetStaleSince()),
 	}
 	if f.count("prefixes", len(p.GetPrefixes()), maxPrefixes) {
 		for i, cp := range p.GetPrefixes() {

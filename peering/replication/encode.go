@@ -43,7 +43,7 @@ func healthVersionToPB(v catalog.HealthVersion) *pb.HealthVersion {
 	if v == (catalog.HealthVersion{}) {
 		return nil
 	}
-	return &pb.HealthVersion{Epoch: v.Epoch, Term: v.Term, Seq: v.Seq}
+	return &pb.HealthVersion{Epoch: v.Epoch, Term: v.Tenure, Seq: v.Seq}
 }
 
 // healthStateToPB adds an offset: both enums have the same order, but protobuf reserves 0 for "unspecified".
@@ -165,7 +165,7 @@ func clusterToPB(c *catalog.Cluster) *pb.Cluster {
 	out := &pb.Cluster{
 		Name:        c.Name,
 		HealthOwner: c.HealthOwner,
-		HealthTerm:  c.HealthTerm,
+		HealthTerm:  c.HealthTenure,
 		Confirmed:   healthVersionToPB(c.Confirmed),
 		SourceError: printable(c.SourceError, maxText),
 		StaleSince:  timeToPB(c.StaleSince),

@@ -167,7 +167,7 @@ func rotationCases() []problemCase {
 		wantStatus: "federator ca resume",
 	}, {
 		name:     "a rotation waits for a region",
-		setup:    progress(&pb.RotationProgress{Waits: wait(rotation.Silent)}),
+		setup:    progress(&pb.RotationProgress{Waits: wait(rotation.Unheard)}),
 		want:     []finding{{Severity: "warning", Code: "rotation-waits", Subject: "region eu-central"}},
 		wantText: "--without eu-central",
 	}, {

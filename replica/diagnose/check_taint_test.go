@@ -64,7 +64,7 @@ var _ = registerCases(
 		name: "the waits still name the removed region",
 		setup: withRemovedRegion(rotation.Key{Phase: rotation.Active}, func(v *View) {
 			v.region("eu-central").Record = &catalog.Region{Epoch: 1, Removed: true}
-			withWaitingRotation(waitFor(rotation.Root, "", "", rotation.Silent))(v)
+			withWaitingRotation(waitFor(rotation.Root, "", "", rotation.Unheard))(v)
 		}),
 		want:     []finding{{Severity: "info", Code: "removed-region-trusted", Subject: "root 000000000000"}},
 		wantText: "it continues by itself",
@@ -77,14 +77,14 @@ var _ = registerCases(
 	},
 	problemCase{
 		name: "a taint waits for a stopped replica",
-		setup: withWaitingRotation(waitFor(rotation.Intermediate, "us-west", "replica b", rotation.Silent), rotation.Tainted,
+		setup: withWaitingRotation(waitFor(rotation.Intermediate, "us-west", "replica b", rotation.Unheard), rotation.Tainted,
 			rotation.Published),
 		want:     []finding{{Severity: "error", Code: "taint-waits", Subject: "region eu-central"}},
 		wantText: "the stolen CA is still trusted, and its holder can act as any operator and as a replica of us-west\nsee what the rotation waits for: federator ca status; start it, or check the network. To stop waiting, run in the authority region asia-east: federator ca rotate intermediate --region us-west --without eu-central",
 	},
 	problemCase{
 		name:     "a taint waits for the tainted region's key",
-		setup:    withWaitingRotation(waitFor(rotation.Intermediate, "eu-central", "", rotation.Silent), rotation.Tainted),
+		setup:    withWaitingRotation(waitFor(rotation.Intermediate, "eu-central", "", rotation.Unheard), rotation.Tainted),
 		want:     []finding{{Severity: "error", Code: "taint-waits", Subject: "region eu-central"}},
 		wantText: "federator region delete eu-central",
 	},
@@ -151,10 +151,10 @@ func TestAdviceNamesAuthorityRegion(t *testing.T) {
 	// The arguments of waitFor are the kind of key, its region, who is awaited, and why.
 	// In every setup the authority region is asia-east, and the user is elsewhere.
 	for name, setup := range map[string]func(*View){
-		"a silent replica": withWaitingRotation(waitFor(rotation.JWT, "us-west", "replica b", rotation.Silent)),
-		"the gossip key":   withWaitingRotation(waitFor(rotation.Gossip, ofFederation, wholeRegion, rotation.Silent)),
+		"a silent replica": withWaitingRotation(waitFor(rotation.JWT, "us-west", "replica b", rotation.Unheard)),
+		"the gossip key":   withWaitingRotation(waitFor(rotation.Gossip, ofFederation, wholeRegion, rotation.Unheard)),
 		"an upstream CA":   withWaitingRotation(waitFor(rotation.Root, ofFederation, wholeRegion, rotation.Unsigned)),
-		"a taint":          withWaitingRotation(waitFor(rotation.Root, ofFederation, "replica b", rotation.Silent), rotation.Tainted),
+		"a taint":          withWaitingRotation(waitFor(rotation.Root, ofFederation, "replica b", rotation.Unheard), rotation.Tainted),
 	} {
 		v := healthyView()
 		setup(v)

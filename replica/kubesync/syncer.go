@@ -61,7 +61,7 @@ type Syncer struct {
 	Config
 	source   *compile.Source
 	feed     *kubefeed.Feed
-	gate     *gate
+	delayer  *delayer
 	statuses *kube.StatusWriter
 
 	hasPolicies, ready atomic.Bool
@@ -79,7 +79,7 @@ func New(c Config) (*Syncer, error) {
 		_, err := c.ControllerFault()
 		return err != nil
 	}
-	s.gate = newGate(controllerDown, func() bool { return s.feed.PoliciesAreStale() })
+	s.delayer = newDelayer(controllerDown, func() bool { return s.feed.PoliciesAreStale() })
 	statusLimit := kube.NewWriteLimiter(clusterStatusEvery, statusBurst, namespaceStatusEvery, statusBurst)
 	s.statuses = kube.NewStatusWriter(statusLimit, c.Log, s.nextStatus)
 	core := c.Core.Core().V1()
@@ -90,7 +90,7 @@ func New(c Config) (*Syncer, error) {
 	}
 	s.feed, err = kubefeed.New(kubefeed.Config{
 		API: c.API, Kinds: kubefeed.AllKinds(), Cluster: c.Cluster, Source: s.source, Log: c.Log,
-		Namespaces: core.Namespaces().Informer(), ConfigMaps: configMaps, Admit: s.gate.admit, Changed: s.changed,
+		Namespaces: core.Namespaces().Informer(), ConfigMaps: configMaps, Admit: s.delayer.admit, Changed: s.changed,
 	})
 	if err != nil {
 		return nil, err
@@ -122,9 +122,9 @@ func (s *Syncer) Run(ctx context.Context) error {
 	if !s.feed.Await(ctx) {
 		return nil
 	}
-	s.gate.start()
+	s.delayer.start()
 	s.source.SetReady()
-	running.Go(func() { s.gate.run(ctx) })
+	running.Go(func() { s.delayer.run(ctx) })
 	s.ready.Store(true)
 	s.followStatuses(ctx)
 	return nil
@@ -192,7 +192,7 @@ func (s *Syncer) Receive(next secretreport.Report) {
 	for _, name := range secretreport.Changed(old.Secrets, next.Secrets) {
 		s.source.SetSecret(name, next.Secrets[name])
 	}
-	s.gate.setKnown(next.Secrets)
+	s.delayer.setKnown(next.Secrets)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.report = next

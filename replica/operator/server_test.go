@@ -488,7 +488,7 @@ func TestServicesAndEndpointsAreListed(t *testing.T) {
 		Service:  catalog.ServiceName{Namespace: "shop", Name: "checkout"},
 		Endpoint: "10.2.0.2",
 		Health:   catalog.Unhealthy,
-		Version:  catalog.HealthVersion{Epoch: 1, Term: 1, Seq: 1},
+		Version:  catalog.HealthVersion{Epoch: 1, Tenure: 1, Seq: 1},
 	}
 	f.server.Catalog.ApplyHealth(catalog.HealthDelta{Cluster: "eu-1", Changes: []catalog.HealthChange{change}}, time.Now())
 	r, err := f.server.Endpoints(f.localContext(), &pb.EndpointsRequest{Service: "shop/checkout"})

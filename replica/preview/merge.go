@@ -20,8 +20,8 @@ const (
 	maxText = 800
 )
 
-// merge combines the replies. With silenceBlocks, a cluster or a region of which no replica has answered is an obstacle.
-func merge(replies []membership.Reply[*kindspb.Preview], regions []string, silenceBlocks bool) *kindspb.Preview {
+// merge combines the replies. With needsAllAnswers, a cluster or a region of which no replica has answered is an obstacle.
+func merge(replies []membership.Reply[*kindspb.Preview], regions []string, needsAllAnswers bool) *kindspb.Preview {
 	out := &kindspb.Preview{}
 	answered := map[string]bool{}
 	asked := map[string]bool{}
@@ -29,14 +29,14 @@ func merge(replies []membership.Reply[*kindspb.Preview], regions []string, silen
 		asked[r.Replica.Region] = true
 		answered[r.Replica.Cluster] = answered[r.Replica.Cluster] || r.Err == nil
 	}
-	var silent []string
+	var unanswered []string
 	for _, r := range replies {
 		who := fmt.Sprintf("replica %s of cluster %s in region %s", r.Replica.Name, r.Replica.Cluster, r.Replica.Region)
 		switch line := fmt.Sprintf("%s did not answer, so its calls are unknown: %.200s", who, status.Convert(r.Err).Message()); {
 		case r.Err != nil && answered[r.Replica.Cluster]:
 			out.Unknown = append(out.Unknown, line)
 		case r.Err != nil:
-			silent = append(silent, line)
+			unanswered = append(unanswered, line)
 		default:
 			out.Calls = append(out.Calls, clipped(r.Answer.GetCalls())...)
 			out.MoreCalls = out.MoreCalls || r.Answer.GetMoreCalls()
@@ -46,13 +46,13 @@ func merge(replies []membership.Reply[*kindspb.Preview], regions []string, silen
 	}
 	for _, region := range regions {
 		if !asked[region] {
-			silent = append(silent, "no replica of region "+region+" is known, so its calls are unknown")
+			unanswered = append(unanswered, "no replica of region "+region+" is known, so its calls are unknown")
 		}
 	}
-	if silenceBlocks {
-		out.Problems = append(silent, out.Problems...)
+	if needsAllAnswers {
+		out.Problems = append(unanswered, out.Problems...)
 	} else {
-		out.Unknown = append(silent, out.Unknown...)
+		out.Unknown = append(unanswered, out.Unknown...)
 	}
 	out.Problems = brief.Most(out.Problems, maxLines)
 	out.Unknown = brief.Most(out.Unknown, maxLines)

@@ -83,20 +83,20 @@ func (p *Previewer) Review(ctx context.Context, plan objectapi.Plan) (*kindspb.P
 	return verdictOf(preview, dryRun, wide)
 }
 
-// ask puts a question to every replica. With silenceBlocks, a cluster that does not answer is an obstacle.
+// ask puts a question to every replica. With needsAllAnswers, a cluster that does not answer is an obstacle.
 func (p *Previewer) ask(
 	ctx context.Context,
 	question *kindspb.JudgeRequest,
 	here func(context.Context, *kindspb.JudgeRequest) (*kindspb.Preview, error),
 	there func(kindspb.PreviewsClient, context.Context, *kindspb.JudgeRequest, ...grpc.CallOption) (*kindspb.Preview, error),
-	silenceBlocks bool,
+	needsAllAnswers bool,
 ) *kindspb.Preview {
 	replies := strictmtls.AskAll(ctx, p.Surveyor,
 		func(ctx context.Context) (*kindspb.Preview, error) { return here(ctx, question) },
 		func(ctx context.Context, conn *grpc.ClientConn) (*kindspb.Preview, error) {
 			return there(kindspb.NewPreviewsClient(conn), ctx, question)
 		})
-	return merge(replies, p.Surveyor.Members.Regions(), silenceBlocks)
+	return merge(replies, p.Surveyor.Members.Regions(), needsAllAnswers)
 }
 
 // withKubectl adds the calls that would be refused if the files replaced the Kubernetes objects of the same names. People preview

@@ -62,7 +62,7 @@ func TestASilentAgentCountsAsLost(t *testing.T) {
 		}
 		began := time.Now()
 		got := failureOf(run(t.Context(), func([]byte) {}))
-		if got.Code != "lost" || time.Since(began) != overviewSilence || !conn.closed.Load() {
+		if got.Code != "lost" || time.Since(began) != overviewTimeout || !conn.closed.Load() {
 			t.Errorf("%+v after %s, connection closed: %v", got, time.Since(began), conn.closed.Load())
 		}
 	})

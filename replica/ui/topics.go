@@ -29,9 +29,9 @@ import (
 )
 
 const (
-	// overviewSilence is how long the overview may stay silent before the agent counts as lost. The
+	// overviewTimeout is how long the overview may send nothing before the agent counts as lost. The
 	// agent sends it every second.
-	overviewSilence = 5 * time.Second
+	overviewTimeout = 5 * time.Second
 	// A poll that is slow pauses for pollPauseFactor times its duration, but at most for
 	// maxPollSlowdown times its usual pause, because the duration includes the network.
 	pollPauseFactor = 100
@@ -43,7 +43,7 @@ func (s *Server) sourceOf(topic string, parameters []byte) (source, error) {
 	a := s.agent
 	switch topic {
 	case "overview":
-		return streamed(a, livepb.Live_WatchOverview_FullMethodName, &livepb.OverviewRequest{}, &livepb.Overview{}, parameters, overviewSilence)
+		return streamed(a, livepb.Live_WatchOverview_FullMethodName, &livepb.OverviewRequest{}, &livepb.Overview{}, parameters, overviewTimeout)
 	case "services":
 		return streamed(a, livepb.Live_WatchServices_FullMethodName, &livepb.ServicesRequest{}, &livepb.ServiceList{}, parameters, 0)
 	case "service":
@@ -112,24 +112,24 @@ func encode(m proto.Message) ([]byte, error) {
 
 // streamed returns the source of a streaming method. Unless silence is zero, the agent counts as
 // lost when it has sent nothing for that long.
-func streamed(a *agent, method string, request, response proto.Message, parameters []byte, silence time.Duration) (source, error) {
+func streamed(a *agent, method string, request, response proto.Message, parameters []byte, idleTimeout time.Duration) (source, error) {
 	return func(ctx context.Context, publish func([]byte)) error {
 		return a.use(ctx, func(conn Conn) error {
 			ctx, cancel := context.WithCancelCause(ctx)
 			defer cancel(nil)
-			silent := status.Errorf(codes.Unavailable, "the agent has sent nothing for %s", silence)
+			errIdle := status.Errorf(codes.Unavailable, "the agent has sent nothing for %s", idleTimeout)
 			heard := func() {}
-			if silence > 0 {
-				watchdog := time.AfterFunc(silence, func() { cancel(silent) })
+			if idleTimeout > 0 {
+				watchdog := time.AfterFunc(idleTimeout, func() { cancel(errIdle) })
 				defer watchdog.Stop()
-				heard = func() { watchdog.Reset(silence) }
+				heard = func() { watchdog.Reset(idleTimeout) }
 			}
 			err := receive(ctx, conn, method, request, response, func(data []byte) {
 				heard()
 				publish(data)
 			})
-			if errors.Is(context.Cause(ctx), silent) {
-				return silent
+			if errors.Is(context.Cause(ctx), errIdle) {
+				return errIdle
 			}
 			return err
 		})

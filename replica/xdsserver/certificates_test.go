@@ -116,7 +116,7 @@ func TestServerListsClientsWithOutdatedFiles(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	running.Go(func() { _ = open.Run(ctx) })
-	running.Go(func() { _ = p.Serve(ctx, gatedListener{open.Listener(port.GRPC), &p.gate, &p.certificates}) })
+	running.Go(func() { _ = p.Serve(ctx, clientListener{open.Listener(port.GRPC), &p.admission, &p.certificates}) })
 
 	// connect uses a five-minute certificate with the given remaining lifetime.
 	connect := func(left time.Duration, trusts bool) (*tls.Conn, error) {

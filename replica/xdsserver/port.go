@@ -61,7 +61,7 @@ type Port struct {
 	// Removed reports whether the replica gets no more changes, for example because it has left its region.
 	Removed func() bool
 
-	gate         gate
+	admission    admission
 	rejections   rejections
 	certificates certificates
 	port         atomic.Pointer[port.Port]
@@ -83,7 +83,7 @@ func (p *Port) Run(ctx context.Context) error {
 		p.port.Store(xdsPort)
 		g.Go(func() error { return xdsPort.Run(ctx) })
 		g.Go(func() error {
-			return p.Serve(ctx, gatedListener{xdsPort.Listener(port.GRPC), &p.gate, &p.certificates})
+			return p.Serve(ctx, clientListener{xdsPort.Listener(port.GRPC), &p.admission, &p.certificates})
 		})
 	}
 	return g.Wait()
@@ -173,14 +173,14 @@ func (p *Port) followRegion(ctx context.Context, missing []string) error {
 }
 
 // updateFacts returns those of the regions whose data has not arrived yet. It passes them to xDS, with the addresses of the local
-// region's replicas. Once this replica is removed, it also closes the gate, which disconnects all clients.
+// region's replicas. Once this replica is removed, it also closes admission, which disconnects all clients.
 func (p *Port) updateFacts(regions []string) (missing []string) {
 	for _, region := range regions {
 		if p.Catalog.Version(region) == (catalog.Version{}) && slices.Contains(p.Members.Others(), region) {
 			missing = append(missing, region)
 		}
 	}
-	p.gate.set(p.Removed())
+	p.admission.set(p.Removed())
 	replicas := p.replicaIPs()
 	p.replicas.Store(&replicas)
 	facts := RegionFacts{Missing: missing}

@@ -11,10 +11,10 @@ import (
 
 // judgement is the result of parsing one version of a services file.
 type judgement struct {
-	digest [32]byte
-	err    error
-	silent bool
-	sets   []*catalog.EndpointSet
+	digest     [32]byte
+	err        error
+	noServices bool
+	sets       []*catalog.EndpointSet
 	// unshared counts the endpoints of the sets, until [Source.share] has replaced them with the published ones.
 	unshared int
 	// prefixes are the networks of clients.
@@ -36,7 +36,7 @@ func judge(data []byte, digest [32]byte, cluster string, read ReadFile) judgemen
 		named[path] = sha256.Sum256(content)
 		return content, err
 	})
-	j := judgement{digest: digest, err: err, silent: c.Silent, prefixes: c.Prefixes, named: named}
+	j := judgement{digest: digest, err: err, noServices: c.NoServices, prefixes: c.Prefixes, named: named}
 	for _, set := range c.Sets {
 		j.sets = append(j.sets, &set) // a copy, so that one set does not keep all others in memory
 		j.unshared += len(set.Endpoints)
@@ -62,8 +62,8 @@ func (j *judgement) outdated(read ReadFile) bool {
 func (j *judgement) update(unfinished bool) source.Update {
 	u := source.Update{Sets: j.sets, Prefixes: j.prefixes, Unfinished: unfinished}
 	if !unfinished {
-		if j.silent {
-			u.Sets, u.Silent = nil, silence
+		if j.noServices {
+			u.Sets, u.NoServices = nil, noServicesReason
 		}
 		return u
 	}

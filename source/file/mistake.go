@@ -42,5 +42,5 @@ var errTooBig = errors.New("services file is too big")
 // the disk was full, or because a template produced nothing.
 var errBlank = errors.New(`the services file is empty; expected services, or "services: []" to withdraw all`)
 
-// silence explains why a file with only clients withdraws no service.
-const silence = `it has "clients:" and no "services:"; the services that it published remain published. Write "services: []" to withdraw them`
+// noServicesReason explains why a file with only clients withdraws no service.
+const noServicesReason = `it has "clients:" and no "services:"; the services that it published remain published. Write "services: []" to withdraw them`

@@ -35,9 +35,9 @@ const SourceName = catalog.SourceFile
 type Services struct {
 	Sets     []catalog.EndpointSet // ordered by service
 	Prefixes []catalog.ClientPrefix
-	// Silent is true if the file has clients but no "services" key. That differs from an empty
+	// NoServices is true if the file has clients but no "services" key. That differs from an empty
 	// list.
-	Silent bool
+	NoServices bool
 }
 
 // document is what a services file says, and what it ends with.
@@ -137,7 +137,7 @@ func withoutExtensions(root *yaml.Node) *yaml.Node {
 }
 
 func (r *reader) services(n *yaml.Node, cluster string) document {
-	s := document{Services: Services{Silent: true}}
+	s := document{Services: Services{NoServices: true}}
 	lastClient, lastService := 0, 0
 	lines := map[catalog.ServiceName]int{}
 	prefixes := map[netip.Prefix]bool{}
@@ -153,7 +153,7 @@ func (r *reader) services(n *yaml.Node, cluster string) document {
 			})
 		}),
 		yamlfile.Optional("services", func(n *yaml.Node, at string) {
-			s.Silent = false
+			s.NoServices = false
 			if yamlfile.IsNull(n) {
 				r.Fail(n, "services: expected a list, found nothing; write \"services: []\" to withdraw all")
 				return

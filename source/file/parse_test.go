@@ -75,7 +75,7 @@ func TestOnlyAnEmptyListHasNoServices(t *testing.T) {
 		s, err := Parse([]byte(data), "c")
 		switch {
 		case want == "" || want == "silent":
-			if err != nil || len(s.Sets) != 0 || s.Silent != (want == "silent") {
+			if err != nil || len(s.Sets) != 0 || s.NoServices != (want == "silent") {
 				t.Errorf("%q: got %+v, %v", data, s, err)
 			}
 		case err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "services: []"):

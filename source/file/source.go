@@ -55,7 +55,7 @@ type Source struct {
 	// said is whether judged was handed over, and unfinished whether as such.
 	said, unfinished bool
 	failing          string    // the error that was last reported, "" if none
-	staleSince       time.Time // since when it fails, or is silent
+	staleSince       time.Time // since when it fails, or has no services key
 
 	// These fields belong to share.go.
 	published func(catalog.ServiceName) *catalog.EndpointSet
@@ -266,15 +266,15 @@ func (s *Source) tell(out func(source.Update)) {
 	}
 	s.failing = ""
 	u := s.judged.update(s.unfinished)
-	if u.Silent == "" {
+	if u.NoServices == "" {
 		s.staleSince = time.Time{}
 		out(u)
 		return
 	}
-	u.Silent = s.path + ": " + u.Silent
+	u.NoServices = s.path + ": " + u.NoServices
 	if s.staleSince.IsZero() {
 		s.staleSince = s.now()
-		s.log.Warn("services file has no services; those that it published stay", "path", s.path, "reason", u.Silent)
+		s.log.Warn("services file has no services; those that it published stay", "path", s.path, "reason", u.NoServices)
 	}
 	u.StaleSince = s.staleSince
 	out(u)

@@ -54,12 +54,12 @@ func summary(u source.Update) string {
 	switch {
 	case u.Err != nil:
 		out = append(out, "ERROR")
-	case u.Silent != "":
+	case u.NoServices != "":
 		out = append(out, "SILENT")
 	case u.Unfinished:
 		out = append(out, "...")
 	}
-	if (u.Err != nil || u.Silent != "") == u.StaleSince.IsZero() {
+	if (u.Err != nil || u.NoServices != "") == u.StaleSince.IsZero() {
 		out = append(out, "with a wrong StaleSince")
 	}
 	return strings.Join(out, " ")

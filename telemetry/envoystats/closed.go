@@ -11,21 +11,21 @@ import (
 // The counters of its cluster do: Envoy destroys a connection locally when the client is the last to close, and sees it
 // destroyed remotely when the server is. An Envoy whose bootstrap does not send them shows only the resets.
 
-// silentConnections are those of one series of [ir.ClosedField] or [ir.NobodySpokeField].
-type silentConnections struct {
+// emptyConnections are those of one series of [ir.ClosedField] or [ir.NobodySpokeField].
+type emptyConnections struct {
 	series series
 	n      uint64
 }
 
-// countSilent moves the silent connections of a cluster that have failed, or were refused, to the rows of their causes.
-func (m *reading) countSilent(c *clusterTraffic) {
+// countEmpty moves the empty connections of a cluster that have failed, or were refused, to the rows of their causes.
+func (m *reading) countEmpty(c *clusterTraffic) {
 	var all uint64
-	for _, silent := range c.silent {
-		if silent.series.kind == ir.ClosedField {
-			all += silent.n
+	for _, empty := range c.empty {
+		if empty.series.kind == ir.ClosedField {
+			all += empty.n
 		}
 	}
-	// A reset is among the remote ones too. Each of the others may have been a silent connection that its client ended.
+	// A reset is among the remote ones too. Each of the others may have been an empty connection that its client ended.
 	//
 	// The number of local ones is no upper limit. Envoy reads its counters one after another while connections end, so a
 	// connection can be in the series of one message, and in the cluster's counter of the next or the previous one.
@@ -33,13 +33,13 @@ func (m *reading) countSilent(c *clusterTraffic) {
 	if c.destroyedLocally > 0 {
 		closedByServer = all - min(all, c.destroyedRemotely)
 	}
-	for _, silent := range c.silent {
-		s := &silent.series
+	for _, empty := range c.empty {
+		s := &empty.series
 		opened, ok := m.row(s, signals.TCP, verdict{})
 		if !ok {
 			continue
 		}
-		n := silent.n
+		n := empty.n
 		v := verdict{cause: signals.NobodySpoke}
 		if s.kind == ir.ClosedField {
 			v = m.verdictOf(s, &cause.Ending{}, signals.Closed)

@@ -17,7 +17,7 @@ type clusterTraffic struct {
 	sent, received uint64
 	parts          []part
 	// See closed.go for these.
-	silent                              []silentConnections
+	empty                               []emptyConnections
 	destroyedLocally, destroyedRemotely uint64
 }
 
@@ -107,7 +107,7 @@ func (m *reading) readFailed(s *series, n uint64) bool {
 		return m.readPlaintext(s, n)
 	case ir.ClosedField, ir.NobodySpokeField:
 		c := m.cluster(s.target)
-		c.silent = append(c.silent, silentConnections{*s, n})
+		c.empty = append(c.empty, emptyConnections{*s, n})
 		return true
 	case "":
 	default:

@@ -97,7 +97,7 @@ func (r *Reader) Read(message []byte, caller, clientRegion string, now time.Time
 	m.Late = late && m.gateway == nil
 	for _, c := range m.clusters {
 		c.divideBytes(m.Rows)
-		m.countSilent(c)
+		m.countEmpty(c)
 	}
 	m.addSaturation()
 	m.buffer.keep(m.Rows)

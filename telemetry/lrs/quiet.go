@@ -12,7 +12,7 @@ import (
 // Quiet says that a client has had no answer from a service since its previous report.
 //
 // gRPC does not report calls that reach no endpoint, so a version that refuses connections causes only silence.
-// Clients that have lost their replica are silent too. Quiet tells the two apart: it comes only from a
+// Clients that have lost their replica report nothing either. Quiet tells the two apart: it comes only from a
 // connection that has reported requests to the service, and that is still open.
 type Quiet struct {
 	Service catalog.ServiceName

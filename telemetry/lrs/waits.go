@@ -93,8 +93,8 @@ func (w *waits) learnPatience(now time.Time) {
 	if now.Sub(w.patientAt) > rememberCallsFor+w.patience {
 		w.patience = 0
 	}
-	if silence := w.silence(now); 4*silence >= w.patience {
-		w.patience = max(w.patience, 2*silence)
+	if sinceAnswer := w.sinceAnswer(now); 4*sinceAnswer >= w.patience {
+		w.patience = max(w.patience, 2*sinceAnswer)
 		w.patientAt = now
 	}
 }
@@ -118,15 +118,15 @@ func (w *waits) longest(now time.Time) time.Duration {
 	return now.Sub(w.arrivals[0].at)
 }
 
-// silence returns for how long requests have waited while none was answered.
-func (w *waits) silence(now time.Time) time.Duration {
+// sinceAnswer returns for how long requests have waited while none was answered.
+func (w *waits) sinceAnswer(now time.Time) time.Duration {
 	return min(w.longest(now), now.Sub(w.answeredAt))
 }
 
 // hangs reports whether the server has stopped answering. streams is true if a healthy call may stay unanswered for ever.
 func (w *waits) hangs(streams bool, now time.Time) bool {
-	silence := w.silence(now)
-	if silence < max(hangingAfter, w.patience) {
+	sinceAnswer := w.sinceAnswer(now)
+	if sinceAnswer < max(hangingAfter, w.patience) {
 		return false
 	}
 	many := w.waiting >= manyWaiting
@@ -135,7 +135,7 @@ func (w *waits) hangs(streams bool, now time.Time) bool {
 		return grown && w.answers >= fewAnswers
 	}
 	usedToAnswer := w.answers >= manyAnswers
-	return grown || many && usedToAnswer || silence >= hangingAtLast && (many || usedToAnswer)
+	return grown || many && usedToAnswer || sinceAnswer >= hangingAtLast && (many || usedToAnswer)
 }
 
 // isForgotten reports whether the client has not called the locality for a long time.

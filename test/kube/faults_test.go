@@ -30,8 +30,8 @@ var (
 // faults is three clusters, of which us-west has to bear something.
 type faults struct {
 	*testbed
-	w    *witness
-	gate *gate
+	w        *witness
+	apiRelay *apiRelay
 	// west are the agent and the clusterset IPs of us-west.
 	west *fleet.Replica
 	ips  map[string]string
@@ -43,7 +43,7 @@ func TestImportsAndExportsOutliveTheirAPIServer(t *testing.T) {
 	regions := []string{"us-west", "eu-central", "asia-east"}
 	s := startTestbed(t, map[string]int{"us-west": 1, "eu-central": 1, "asia-east": 1}, regions...)
 	f := &faults{testbed: s, west: s.Replicas("us-west")[0], ips: map[string]string{}}
-	f.gate = s.through("us-west")
+	f.apiRelay = s.through("us-west")
 	s.export("us-west", "checkout", "10.0.0.1", "10.0.0.2")
 	s.export("us-west", "stock", "10.0.0.5")
 	s.export("eu-central", "cart", "10.1.0.1")
@@ -103,7 +103,7 @@ func (f *faults) down(t *testing.T) {
 	f.answers(f.west, outside, checkout, dns.TypeA, "A 10.0.0.1", "A 10.0.0.2")
 	f.unwritten(t, before)
 
-	f.gate.shut()
+	f.apiRelay.shut()
 	must.OK(f, west.StartAPIServer(ctx))
 	f.w.right("checkout", "10.0.0.1,10.0.0.2", "10.0.0.3")
 	f.serve("us-west", "checkout", "10.0.0.3")
@@ -114,7 +114,7 @@ func (f *faults) down(t *testing.T) {
 	f.west.Start("--config", f.config["us-west"])
 	f.stale(since)
 	f.unwritten(t, before)
-	f.gate.open()
+	f.apiRelay.open()
 	f.everywhere("ads asia-east-1 10.2.0.1", "cart eu-central-1 10.1.0.2 10.1.0.3", "checkout us-west-1 10.0.0.3", "fresh us-west-1 10.0.0.6")
 	f.w.only("checkout", "10.0.0.3")
 	f.west.Ready()

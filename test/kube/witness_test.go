@@ -217,8 +217,8 @@ func (f *faults) unwritten(t *testing.T, before map[string]string) {
 	}
 }
 
-// gate is a way to an API server that can be shut.
-type gate struct {
+// apiRelay is a way to an API server that can be shut.
+type apiRelay struct {
 	to string
 
 	mu    sync.Mutex
@@ -227,8 +227,8 @@ type gate struct {
 }
 
 // through has the agents of a region, which are started anew, reach their API server
-// through a gate.
-func (s *testbed) through(region string) *gate {
+// through a apiRelay.
+func (s *testbed) through(region string) *apiRelay {
 	s.Helper()
 	path := strings.TrimSuffix(s.config[region], ".agent.yaml") + ".kubeconfig"
 	config, err := clientcmd.LoadFromFile(path)
@@ -237,7 +237,7 @@ func (s *testbed) through(region string) *gate {
 	must.OK(s, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must.OK(s, err)
-	g := &gate{to: server.Host, conns: map[net.Conn]struct{}{}}
+	g := &apiRelay{to: server.Host, conns: map[net.Conn]struct{}{}}
 	var wg sync.WaitGroup
 	wg.Go(func() { g.serve(l, &wg) })
 	s.Cleanup(func() { _ = l.Close(); g.shut(); wg.Wait() })
@@ -251,7 +251,7 @@ func (s *testbed) through(region string) *gate {
 	return g
 }
 
-func (g *gate) serve(l net.Listener, wg *sync.WaitGroup) {
+func (g *apiRelay) serve(l net.Listener, wg *sync.WaitGroup) {
 	for {
 		in, err := l.Accept()
 		if err != nil {
@@ -275,8 +275,8 @@ func (g *gate) serve(l net.Listener, wg *sync.WaitGroup) {
 	}
 }
 
-// admit remembers connections, unless the gate is shut.
-func (g *gate) admit(conns ...net.Conn) bool {
+// admit remembers connections, unless the apiRelay is shut.
+func (g *apiRelay) admit(conns ...net.Conn) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, c := range conns {
@@ -288,7 +288,7 @@ func (g *gate) admit(conns ...net.Conn) bool {
 }
 
 // shut cuts all connections, and lets none through any more.
-func (g *gate) shut() {
+func (g *apiRelay) shut() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.is = true
@@ -298,7 +298,7 @@ func (g *gate) shut() {
 	clear(g.conns)
 }
 
-func (g *gate) open() {
+func (g *apiRelay) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.is = false

@@ -118,17 +118,17 @@ func (c *client) awaitTries(r request, server *echoServer, want int) {
 
 // holdRequests makes servers keep the requests for /test.Echo/Hold until release is called.
 func (c *policyCase) holdRequests(servers ...*echoServer) (held *atomic.Int32, release func()) {
-	held, gate := new(atomic.Int32), make(chan struct{})
+	held, released := new(atomic.Int32), make(chan struct{})
 	for _, server := range servers {
 		server.setBehavior(func(e echo) behavior {
 			if e.Path == holdPath {
 				held.Add(1)
-				<-gate
+				<-released
 			}
 			return behavior{}
 		})
 	}
-	release = sync.OnceFunc(func() { close(gate) })
+	release = sync.OnceFunc(func() { close(released) })
 	c.Cleanup(release)
 	return held, release
 }

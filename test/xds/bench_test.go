@@ -80,7 +80,8 @@ func flips(b *testing.B, start controlPlane) {
 			began := cpu()
 			for b.Loop() {
 				seq, sick[service] = seq+1, !sick[service]
-				flip := catalog.HealthChange{Service: nameOf(service), Endpoint: "e0", Health: catalog.Healthy, Version: catalog.HealthVersion{Epoch: 1, Term: 256, Seq: seq}}
+				version := catalog.HealthVersion{Epoch: 1, Tenure: 256, Seq: seq}
+				flip := catalog.HealthChange{Service: nameOf(service), Endpoint: "e0", Health: catalog.Healthy, Version: version}
 				if sick[service] {
 					flip.Health = catalog.Unhealthy
 				}

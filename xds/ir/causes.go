@@ -74,7 +74,7 @@ const (
 	DirectReason    = "direct"
 	OtherReason     = "other"
 	ResetReason     = "reset"
-	SilentReason    = "silent"
+	NoBytesReason   = "silent"
 )
 
 // ReasonFormat is the text to which [Reasons] apply. It can quote a request or a certificate, so no series may have it.
@@ -122,14 +122,14 @@ var ConnectionReasons = []Reason{
 	{"TLS_error", string(signals.Closed)}, // of the operating system, during the handshake
 }
 
-// SilenceFormat is the text to which [SilenceReasons] apply, at the end of a TCP connection.
-const SilenceFormat = "<%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>"
+// NoBytesFormat is the text to which [NoBytesReasons] apply, at the end of a TCP connection.
+const NoBytesFormat = "<%BYTES_SENT% %RESPONSE_FLAGS% %DOWNSTREAM_DETECTED_CLOSE_TYPE% %DOWNSTREAM_LOCAL_CLOSE_REASON%>"
 
-// SilenceReasons select the connections of [ClosedField]: no byte came back, and neither the client nor Envoy has aborted them.
-var SilenceReasons = []Reason{{"<0 UR ", ResetReason}, {"<0 - Normal >", SilentReason}}
+// NoBytesReasons select the connections of [ClosedField]: no byte came back, and neither the client nor Envoy has aborted them.
+var NoBytesReasons = []Reason{{"<0 UR ", ResetReason}, {"<0 - Normal >", NoBytesReason}}
 
-// RetriedSilenceReasons are the [SilenceReasons] of a connection that needed several attempts. It keeps the flag UF of those that failed.
-var RetriedSilenceReasons = []Reason{{"<0 UF,UR ", ResetReason}, {"<0 UF Normal >", SilentReason}}
+// RetriedNoBytesReasons are the [NoBytesReasons] of a connection that needed several attempts. It keeps the flag UF of those that failed.
+var RetriedNoBytesReasons = []Reason{{"<0 UF,UR ", ResetReason}, {"<0 UF Normal >", NoBytesReason}}
 
 // ReasonOf returns the word for a text in the [ReasonFormat].
 func ReasonOf(text string) string {

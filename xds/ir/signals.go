@@ -16,9 +16,9 @@ import (
 // SignalsMetadataKey is true in the metadata of a node whose bootstrap sends golden signals to the replicas.
 const SignalsMetadataKey = "federator.signals"
 
-// RetriedSilenceMetadataKey is true in the metadata of a node that gets the [RetriedSilenceReasons]. The bootstraps of release 0.8.0
+// RetriedNoBytesMetadataKey is true in the metadata of a node that gets the [RetriedNoBytesReasons]. The bootstraps of release 0.8.0
 // lack it. Their TCP filter chains must stay as they are, because Envoy closes the connections of a chain that changes.
-const RetriedSilenceMetadataKey = "federator.retried-silence"
+const RetriedNoBytesMetadataKey = "federator.retried-silence"
 
 // SignalsInterval is how often an Envoy sends them.
 const SignalsInterval = signals.ReportInterval

@@ -111,7 +111,7 @@ func TestRolloutJudgesCallsThatAreNoErrors(t *testing.T) {
 					e.second(v2, test.next, perPercent*test.percent)
 					o := s.observe(s.view, time.Now())
 					o.Healthy, o.Endpoints = 1, 1
-					s.measureSilence(s.silence, s.view, &o, s.founded, time.Now())
+					s.measureOutage(s.outageTimer, s.view, &o, s.founded, time.Now())
 					j = rollout.Judge(s.view.Spec, o)
 				}
 				passed, failed := j.Verdict == canary.Passed, j.Verdict == canary.Failed

@@ -28,14 +28,14 @@ type leader struct {
 	alarms    *alarms.Poller
 	latencies *latencies
 	// silences has an entry for each open rollout that has begun its steps.
-	silences map[string]*silence
+	outageTimers map[string]*outageTimer
 	// prepared is when the clients are ready for the first step of the latest rollout, or zero.
 	prepared time.Time
 }
 
 // Lead runs the leader's part until ctx ends.
 func (r *Runner) Lead(ctx context.Context) {
-	l := &leader{Runner: r, alarms: alarms.NewPoller(r.Log, "rollout", r.AlarmCredentials), silences: map[string]*silence{}}
+	l := &leader{Runner: r, alarms: alarms.NewPoller(r.Log, "rollout", r.AlarmCredentials), outageTimers: map[string]*outageTimer{}}
 	defer l.alarms.Close()
 	l.latencies = newLatencies(l.alarms.Query, r.self())
 	defer l.latencies.close()
@@ -75,7 +75,7 @@ func (l *leader) round(ctx context.Context) (busy bool, err error) {
 	ended := func(id string) bool {
 		return !slices.ContainsFunc(open, func(v *canary.View) bool { return v.ID == id })
 	}
-	maps.DeleteFunc(l.silences, func(id string, _ *silence) bool { return ended(id) })
+	maps.DeleteFunc(l.outageTimers, func(id string, _ *outageTimer) bool { return ended(id) })
 	for _, v := range due {
 		errs = append(errs, l.decide(ctx, v))
 	}
@@ -155,9 +155,9 @@ func (l *leader) situation(h canary.History, v *canary.View, now time.Time) roll
 		o.Healthy = healthy
 		o.Endpoints = endpoints
 		o.Disrupted = s.Disruption != ""
-		l.silences[v.ID] = cmp.Or(l.silences[v.ID], &silence{})
-		l.measureSilence(l.silences[v.ID], v, &o, l.Region.About().Founded, now)
-		s.Interrupted = l.silences[v.ID].interrupted
+		l.outageTimers[v.ID] = cmp.Or(l.outageTimers[v.ID], &outageTimer{})
+		l.measureOutage(l.outageTimers[v.ID], v, &o, l.Region.About().Founded, now)
+		s.Interrupted = l.outageTimers[v.ID].interrupted
 		o.CanaryLatency, o.StableLatency, o.LatencyError = l.latencies.of(v.ID)
 		s.Judgement = rollout.Judge(v.Spec, o)
 	}

@@ -21,7 +21,7 @@ import (
 const (
 	// reportDelay is how long after a request its report may arrive.
 	reportDelay = 2 * time.Second
-	// heardWithin is how old the last report may be of a version that is not silent.
+	// heardWithin is how old the last report may be of a version that still answers.
 	heardWithin = reportDelay + time.Second
 	// waitingWithin is how long a report of unanswered requests counts.
 	waitingWithin = 15 * time.Second

@@ -18,9 +18,9 @@ import (
 // lastStep simulates a region's leader during a step of 100 %, on the clock of a synctest bubble.
 type lastStep struct {
 	*Runner
-	view    *canary.View
-	silence *silence
-	founded time.Time
+	view        *canary.View
+	outageTimer *outageTimer
+	founded     time.Time
 	// endpoints is the number of the new version's endpoints, which are all healthy.
 	endpoints int
 }
@@ -35,7 +35,8 @@ const (
 )
 
 func newLastStep(t *testing.T, stepTimeout time.Duration) *lastStep {
-	s := &lastStep{Runner: &Runner{Members: &membership.Members{}, Load: loadreport.NewStore()}, silence: &silence{}, founded: time.Now(), endpoints: 1}
+	s := &lastStep{Runner: &Runner{Members: &membership.Members{}, Load: loadreport.NewStore()},
+		outageTimer: &outageTimer{}, founded: time.Now(), endpoints: 1}
 	s.Members.Self.Region = "west"
 	s.Catalog = catalogOf(t, rolloutRecords("checkout", 1, canary.Ballot{
 		Granted:  time.Now(),
@@ -47,8 +48,8 @@ func newLastStep(t *testing.T, stepTimeout time.Duration) *lastStep {
 	return s
 }
 
-func (s *lastStep) restart()      { s.Load, s.silence = loadreport.NewStore(), &silence{} }
-func (s *lastStep) changeLeader() { s.silence = &silence{} }
+func (s *lastStep) restart()      { s.Load, s.outageTimer = loadreport.NewStore(), &outageTimer{} }
+func (s *lastStep) changeLeader() { s.outageTimer = &outageTimer{} }
 
 // run lets time pass, and returns the reason for a rollback, or "".
 func (s *lastStep) run(length time.Duration, client reporting) string {
@@ -65,8 +66,9 @@ func (s *lastStep) run(length time.Duration, client reporting) string {
 		s.Load.Add(now, row)
 		o := s.observe(s.view, now)
 		o.Healthy, o.Endpoints = s.endpoints, s.endpoints
-		s.measureSilence(s.silence, s.view, &o, s.founded, now)
-		d := rollout.Decide(rollout.Situation{Now: now, Region: "west", View: s.view, Judgement: rollout.Judge(s.view.Spec, o), Interrupted: s.silence.interrupted})
+		s.measureOutage(s.outageTimer, s.view, &o, s.founded, now)
+		d := rollout.Decide(rollout.Situation{Now: now, Region: "west", View: s.view, Judgement: rollout.Judge(s.view.Spec, o),
+			Interrupted: s.outageTimer.interrupted})
 		if d != nil && d.Ballot.Abort != nil {
 			return d.Ballot.Abort.Reason
 		}

@@ -36,7 +36,7 @@ func TestHandoverObstacles(t *testing.T) {
 		"a pause":                    {func(w *World) { w.Plan.Policy.Paused = true }, ""},
 		"an open upstream request":   {func(w *World) { w.Plan.HasUpstream, w.Plan.Root.Round = true, 1 }, ""},
 		"an unreachable region":      {func(w *World) { w.member("west").Report = nil }, "region west has not acknowledged, and does not answer"},
-		"an unreachable replica":     {func(w *World) { w.member("west").Report.Silent = []string{"c"} }, "replica c in west"},
+		"an unreachable replica":     {func(w *World) { w.member("west").Report.Unheard = []string{"c"} }, "replica c in west"},
 		"a release without handover": {func(w *World) { w.member("west").Report.Acks[0].Authority = "" }, "in west has not acknowledged yet"},
 		"a rotation of the root":     {func(w *World) { w.Plan.Root.Round = 1 }, "a rotation of the root"},
 		"a rotation of a CA":         {func(w *World) { w.Plan.Region("east").Round = 1 }, "a rotation of the CA of east"},

@@ -75,7 +75,7 @@ func (w World) nextJWT(m *Member) (*Step, []Wait) {
 			return history.step(Retire, *k), nil
 		}
 	}
-	step, waits := Advance(history, jwtGate(w))
+	step, waits := Advance(history, jwtBlockers(w))
 	if step == nil {
 		step = w.prepareJWT(history, held)
 	}
@@ -112,14 +112,15 @@ func (w World) signingWith(l *KeyHistory, k *Key) []Wait {
 	return w.member(l.Region).Lagging(l, func(a Ack) bool { return a.Plan < k.Listed })
 }
 
-// jwtGate is the [Gate] of JWT keys. Unaware returns the waits before a new key signs, and Relying those before an old one is removed.
-type jwtGate World
+// jwtBlockers is the [Blockers] of JWT keys. Unaware returns the waits before a new key signs, and Relying
+// those before an old one is removed.
+type jwtBlockers World
 
-func (g jwtGate) Unaware(history *KeyHistory, k *Key) []Wait {
+func (b jwtBlockers) Unaware(history *KeyHistory, k *Key) []Wait {
 	if history.Active() == nil { // without an active key, do not wait: tokens that some verifiers reject at first are better than none
 		return nil
 	}
-	w, lifetimes := World(g), g.Plan.Policy.Lifetimes()
+	w, lifetimes := World(b), b.Plan.Policy.Lifetimes()
 	waits := w.pauseOrWindow(history.Ordered)
 	for _, m := range w.Members {
 		waits = append(waits, m.Lagging(history, func(a Ack) bool { return a.Plan < k.Listed })...)
@@ -128,11 +129,11 @@ func (g jwtGate) Unaware(history *KeyHistory, k *Key) []Wait {
 	return append(waits, w.waitForCaches(history, k, min(brief.Day, lifetimes.Every/4))...)
 }
 
-func (g jwtGate) Relying(l *KeyHistory, k *Key) []Wait {
+func (b jwtBlockers) Relying(l *KeyHistory, k *Key) []Wait {
 	switch {
 	case k.NotAfter.IsZero(): // set by Retire, once no replica signs with the key
-		return World(g).signingWith(l, k)
-	case g.Now.Before(k.NotAfter):
+		return World(b).signingWith(l, k)
+	case b.Now.Before(k.NotAfter):
 		return []Wait{{Why: Files, Until: k.NotAfter}}
 	}
 	return nil

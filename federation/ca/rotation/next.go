@@ -85,31 +85,31 @@ func Next(w World) (steps []Step, waits []Wait) {
 	return steps, waits
 }
 
-// Gate reports what must be waited for before the two steps that could break connections.
-type Gate interface {
+// Blockers reports what must be waited for before the two steps that could break connections.
+type Blockers interface {
 	// Unaware returns the replicas and clients that would reject certificates signed with the key.
 	Unaware(*KeyHistory, *Key) []Wait
 	// Relying returns the replicas and clients that would be rejected if the key were removed.
 	Relying(*KeyHistory, *Key) []Wait
 }
 
-// Advance activates a published key or removes an old one, if the gate allows it. It works the same for gossip keys, CAs and
+// Advance activates a published key or removes an old one, if nothing blocks that. It works the same for gossip keys, CAs and
 // roots.
 //
-// At every moment, each party must trust every key that another party still uses. So a new key starts to sign only when the gate
+// At every moment, each party must trust every key that another party still uses. So a new key starts to sign only when Blockers
 // finds no party that is unaware of it. Otherwise the first certificate that it signs would be rejected. An old key is removed
 // only when no party relies on it. Otherwise certificates that are still in use would stop working. A replica that sends no
 // acknowledgement counts as both unaware and relying, so an unreachable region stalls the rotation instead of being locked out,
 // until an operator skips it.
-func Advance(l *KeyHistory, g Gate) (*Step, []Wait) {
+func Advance(l *KeyHistory, b Blockers) (*Step, []Wait) {
 	var waits []Wait
 	for _, k := range l.In(Published) {
-		if waits = g.Unaware(l, k); len(waits) == 0 {
+		if waits = b.Unaware(l, k); len(waits) == 0 {
 			return l.step(Activate, *k), nil
 		}
 	}
 	for _, k := range l.In(Old) {
-		relying := g.Relying(l, k)
+		relying := b.Relying(l, k)
 		if len(relying) == 0 {
 			return l.step(Remove, *k), nil
 		}

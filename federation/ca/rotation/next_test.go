@@ -33,17 +33,17 @@ func TestNextWaitsBeforeActivation(t *testing.T) {
 		"everything is acknowledged": {change: func(*World, *Member) {}},
 		"a silent region": {
 			change: func(_ *World, m *Member) { m.Report = nil },
-			root:   Silent, ca: Silent,
+			root:   Unheard, ca: Unheard,
 		},
 		"a skipped region": {
 			change: func(_ *World, m *Member) { m.Report = nil },
 			order:  Order{Without: []string{"west"}},
 		},
 		"a silent replica": {
-			change: func(_ *World, m *Member) { m.Report.Silent = []string{"c"} },
+			change: func(_ *World, m *Member) { m.Report.Unheard = []string{"c"} },
 			// Skipping another region does not help.
 			order: Order{Without: []string{"south"}},
-			root:  Silent, ca: Silent,
+			root:  Unheard, ca: Unheard,
 		},
 		"a replica with an older list": {
 			change: func(_ *World, m *Member) { m.Report.Acks[1].Sequence = 0 },

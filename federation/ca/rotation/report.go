@@ -44,8 +44,8 @@ type Report struct {
 	Key, Next identity.KeyID `json:"-"`
 
 	Acks []Ack `json:"acks"`
-	// Silent names the replicas that have no Ack. Holders are the clients whose certificates have not expired yet.
-	Silent  []string `json:"silent,omitempty"`
+	// Unheard names the replicas that have no Ack. Holders are the clients whose certificates have not expired yet.
+	Unheard []string `json:"silent,omitempty"`
 	Holders Holders  `json:"holders,omitempty"`
 	// Spares are the spare roots whose sealed keys the region stores.
 	Spares []identity.KeyID `json:"spares,omitempty"`

@@ -9,7 +9,7 @@ import (
 type Why string
 
 const (
-	Silent  Why = "silent" // a region or replica does not answer
+	Unheard Why = "silent" // a region or replica does not answer
 	Behind  Why = "behind" // a replica answers, but has not acknowledged yet
 	Files   Why = "files"  // issued certificates, bundles or tokens have not expired yet
 	Paused  Why = "paused"
@@ -46,7 +46,7 @@ func (w Wait) String() string {
 		who = w.Who + " in " + w.Region
 	}
 	switch w.Why {
-	case Silent:
+	case Unheard:
 		return who + " has not acknowledged, and does not answer"
 	case Behind:
 		return who + " has not acknowledged yet"
@@ -66,7 +66,7 @@ func (w Wait) String() string {
 	return who + ", until " + w.Until.UTC().Format(time.RFC3339)
 }
 
-// Unaware implements [Gate]. It returns what must still happen before the published key k may sign: all replicas and
+// Unaware implements [Blockers]. It returns what must still happen before the published key k may sign: all replicas and
 // all holders, which are the groups of clients that hold a certificate or a trust bundle, must trust k.
 func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 	waits := append(w.policyWaits(history, history.Ordered), w.waitForPartners(history, k)...)
@@ -83,7 +83,7 @@ func (w World) Unaware(history *KeyHistory, k *Key) []Wait {
 	return waits
 }
 
-// Relying implements [Gate]. It returns what still depends on the old key k, and so delays its removal. It waits until every
+// Relying implements [Blockers]. It returns what still depends on the old key k, and so delays its removal. It waits until every
 // replica uses the active key, because a replica with a key that is even older than k may still switch to k.
 //
 // Workloads and operators send no acknowledgements, so the removal normally waits until their certificates have expired. It does
@@ -133,11 +133,11 @@ func (m *Member) absent() []Wait {
 		return nil
 	}
 	if m.Report == nil {
-		return []Wait{{Region: m.Name, Why: Silent}}
+		return []Wait{{Region: m.Name, Why: Unheard}}
 	}
 	var waits []Wait
-	for _, name := range m.Report.Silent {
-		waits = append(waits, Wait{Region: m.Name, Who: "replica " + name, Why: Silent})
+	for _, name := range m.Report.Unheard {
+		waits = append(waits, Wait{Region: m.Name, Who: "replica " + name, Why: Unheard})
 	}
 	return waits
 }

@@ -41,7 +41,7 @@ func (s *Snapshot) Examine(facts *feature.Facts) []feature.Problem {
 	a := advisor{Snapshot: s, region: facts.Region}
 	for _, w := range s.CA.GetProgress().GetWaits() {
 		isMember := slices.ContainsFunc(facts.Regions, func(r *catalog.Region) bool { return r.Name == w.GetRegion() })
-		if isMember || rotation.Why(w.GetWhy()) != rotation.Silent {
+		if isMember || rotation.Why(w.GetWhy()) != rotation.Unheard {
 			a.waits = append(a.waits, w)
 		}
 	}
@@ -131,10 +131,10 @@ func (a advisor) stalled(w *pb.RotationWait) (feature.Problem, bool) {
 			p.Action = "check whether the successor's replicas are running and reachable, because no region can join or be removed meanwhile. " +
 				"Only if it is permanently lost, run federator ca takeover --key-file RECOVERY-KEY"
 		}
-		return p, rotation.Why(w.GetWhy()) == rotation.Silent
+		return p, rotation.Why(w.GetWhy()) == rotation.Unheard
 	}
 	switch rotation.Why(w.GetWhy()) {
-	case rotation.Silent: // a region or a replica does not answer
+	case rotation.Unheard: // a region or a replica does not answer
 		p.Action = seeRotation + "start it, or check the network; the old key stays in use meanwhile. To continue without it, run " +
 			a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
 		if a.awaitsOwnKey(w) {

@@ -86,9 +86,9 @@ func (a advisor) stalledTaint(w *pb.RotationWait) (feature.Problem, bool) {
 		Found:    w.GetText() + "; " + risk}
 	skip := "To stop waiting, run " + a.inAuthority(rotateCommand(w)+" --without "+w.GetRegion())
 	switch why := rotation.Why(w.GetWhy()); {
-	case why == rotation.Silent && a.awaitsOwnKey(w):
+	case why == rotation.Unheard && a.awaitsOwnKey(w):
 		p.Action = ownKeyAdvice(w)
-	case why == rotation.Silent: // a region or a replica does not answer
+	case why == rotation.Unheard: // a region or a replica does not answer
 		p.Action = seeRotation + "start it, or check the network. " + skip
 	case why == rotation.Files, why == rotation.Caches: // workloads may still have an older bundle
 		p.Severity = feature.Warning

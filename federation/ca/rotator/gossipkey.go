@@ -48,7 +48,7 @@ func (r *Rotator) KeepKeyring(ctx context.Context) error {
 	if local.Stage == keystore.Installing {
 		history.Keys = []rotation.Key{{Phase: rotation.Active}, {Phase: rotation.Published}}
 	}
-	step, waits := rotation.Advance(history, newKeyringGate(w.Members, history, local.Version))
+	step, waits := rotation.Advance(history, newKeyringBlockers(w.Members, history, local.Version))
 	r.mu.Lock()
 	r.gossipWaits = waits
 	r.mu.Unlock()
@@ -58,14 +58,14 @@ func (r *Rotator) KeepKeyring(ctx context.Context) error {
 	return r.PutKeyring(ctx, local.Next(), generation)
 }
 
-// keyringGate is the [rotation.Gate] of the gossip key. Unaware delays the use of the new key, and Relying the removal
+// keyringBlockers is the [rotation.Blockers] of the gossip key. Unaware delays the use of the new key, and Relying the removal
 // of the old one. Both wait for the regions that lack the keyring.
-type keyringGate []rotation.Wait
+type keyringBlockers []rotation.Wait
 
-func (l keyringGate) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
-func (l keyringGate) Relying(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
+func (l keyringBlockers) Unaware(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
+func (l keyringBlockers) Relying(*rotation.KeyHistory, *rotation.Key) []rotation.Wait { return l }
 
-func newKeyringGate(members []rotation.Member, history *rotation.KeyHistory, version uint64) (waits keyringGate) {
+func newKeyringBlockers(members []rotation.Member, history *rotation.KeyHistory, version uint64) (waits keyringBlockers) {
 	for _, m := range members {
 		waits = append(waits, m.Lagging(history, func(a rotation.Ack) bool { return a.Keyring < version })...)
 	}

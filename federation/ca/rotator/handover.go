@@ -231,7 +231,7 @@ func (r *Rotator) withHandover(progress *pb.RotationProgress, plan *rotation.Pla
 	switch {
 	case plan.Handover != nil && r.Authority.Silent(plan.Authority):
 		pending.Region = plan.Authority
-		pending.Why = rotation.Silent
+		pending.Why = rotation.Unheard
 	case slices.ContainsFunc(progress.GetWaits(), func(w *pb.RotationWait) bool { return w.GetLevel() == string(rotation.Authority) }):
 		return progress
 	case plan.Handover != nil:

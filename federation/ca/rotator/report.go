@@ -102,7 +102,7 @@ func (r *Rotator) gather() *rotation.Report {
 		if ack, ok := r.acks.get(replica.Name); ok {
 			report.Acks = append(report.Acks, ack)
 		} else {
-			report.Silent = append(report.Silent, replica.Name)
+			report.Unheard = append(report.Unheard, replica.Name)
 		}
 	}
 	r.mu.Unlock()
@@ -183,7 +183,7 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 	}
 	fromSelf := report.Region == r.Members.Self.Region && report.Replica == r.Members.Self.Name
 	_, hasRecentReport := r.reports.get(report.Region)
-	regionIsSilent := !hasRecentReport && time.Since(r.leadsSince) > validFor // a new leader has no reports at first
+	regionIsUnheard := !hasRecentReport && time.Since(r.leadsSince) > validFor // a new leader has no reports at first
 	switch {
 	case key == nil && r.Certs.Verifier.List().Lists(report.Key) && r.Certs.Plan().Key(report.Key) == nil:
 		// Ignore the report. The trust list has the key but the plan does not, so the region was just created and will report again.
@@ -191,9 +191,9 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 		return fmt.Errorf("%w: key %s is no CA of region %.64q, or was tainted; restore a newer backup, and only if there is none, remove the region and create it again", enroll.ErrInvalid, report.Key.Short(), report.Region)
 	case key.Tainted && !slices.ContainsFunc(replicas, signedReport):
 		// Ignore the report. Its CA key is tainted (stolen) and no registered replica has also signed it, so a thief may have sent it.
-	case report.Holds(history.Active()), fromSelf && r.signsWith(key), regionIsSilent:
+	case report.Holds(history.Active()), fromSelf && r.signsWith(key), regionIsUnheard:
 		// Normally the region holds its active key. A region that was restored from a backup has only a former key, which is accepted in
-		// two cases. Either the report is this replica's own, and it does sign with that key. Or the region is silent, so the report
+		// two cases. Either the report is this replica's own, and it does sign with that key. Or the region has not reported, so the report
 		// displaces no recent one that was signed with the active key.
 		r.reports.put(report.Region, report)
 	}

@@ -135,7 +135,7 @@ func JudgesLate() Mutant {
 func ActivatesUnacknowledged() Mutant {
 	return Mutant{
 		Name: "activates-unacknowledged", File: "federation/ca/rotation/next.go",
-		Old: "g.Unaware(l, k); len(waits) == 0 {", New: "g.Unaware(l, k); len(waits) == 0 || MUTATED && l.Level == Root {",
+		Old: "b.Unaware(l, k); len(waits) == 0 {", New: "b.Unaware(l, k); len(waits) == 0 || MUTATED && l.Level == Root {",
 		Why: "the first workload that renews is refused by those that lack the new root",
 	}
 }

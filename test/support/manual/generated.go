@@ -43,9 +43,9 @@ func Row(cells ...string) string {
 	return row + "\n"
 }
 
-// Item returns an item of a list that explains a term.
-func Item(term, meaning string) string {
-	return "- " + term + ": " + strings.Join(strings.Fields(meaning), " ") + "\n"
+// Item returns an item of a list that explains a heading.
+func Item(heading, meaning string) string {
+	return "- " + heading + ": " + strings.Join(strings.Fields(meaning), " ") + "\n"
 }
 
 // Header returns the first two lines of a table.

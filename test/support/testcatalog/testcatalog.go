@@ -18,7 +18,7 @@ func Region(tb testing.TB, services, endpoints int) *catalog.Catalog {
 	c := drillstore.NewCatalog("r", "r")
 	check := &catalog.Check{Kind: catalog.CheckTCP, Interval: time.Second, Timeout: time.Second, HealthyThreshold: 1, UnhealthyThreshold: 1}
 	snap := catalog.Snapshot{Region: "r", Version: catalog.Version{Epoch: 1, Seq: 1}}
-	snap.Records = append(snap.Records, catalog.Record{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTerm: 256}})
+	snap.Records = append(snap.Records, catalog.Record{Cluster: &catalog.Cluster{Name: "c", HealthOwner: "a", HealthTenure: 256}})
 	for i := range services {
 		set := &catalog.EndpointSet{SetKey: catalog.SetKey{Cluster: "c", Service: catalog.ServiceName{Namespace: "n", Name: fmt.Sprintf("s%05d", i)}}, Source: "file", Check: check,
 			Ports: []catalog.Port{{Name: "http", Number: 80, Protocol: catalog.TCP}}}

@@ -21,11 +21,11 @@ type instance struct {
 	proxy          *Proxy
 	zone, region   string
 	signals        bool
-	retriedSilence bool
+	retriedNoBytes bool
 }
 
 func (a *instance) observer() Observer {
-	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, RetriedSilence: a.retriedSilence}
+	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, RetriedNoBytes: a.retriedNoBytes}
 }
 
 func revisionOf(s *ir.Service) uint64 { return s.Revision }
@@ -155,7 +155,7 @@ type listenersBuilder struct {
 	zone, region   string
 	server         ir.Workload
 	signals        bool
-	retriedSilence bool
+	retriedNoBytes bool
 }
 
 func (b listenersBuilder) Topics() []ir.Topic {
@@ -171,7 +171,7 @@ func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) (out []*translate
 		zone:           b.zone,
 		region:         b.region,
 		signals:        b.signals,
-		retriedSilence: b.retriedSilence,
+		retriedNoBytes: b.retriedNoBytes,
 	}
 	if a.proxy.Listen.IsValid() {
 		out = append(out, a.httpListener())

@@ -75,7 +75,7 @@ func (a Observer) CountDialingFaults(proxy *tcpv3.TcpProxy) {
 	port := label(ir.UnknownPortLabel)
 	unknownPort := unknownLog(both(ended, either(flagged(), waited)), port, "<%BYTES_SENT% "+port, "<0 "+ir.UnknownPortPrefix)
 	mute := series(ir.FailedConnections, []string{label(ir.DialedLabel), endpointField, tlsField, ir.NobodySpokeField})
-	noBytes := []ir.Reason{{Part: "<0 0 ->", Word: ir.SilentReason}}
+	noBytes := []ir.Reason{{Part: "<0 0 ->", Word: ir.NoBytesReason}}
 	mute = withReason(mute, "<%BYTES_SENT% %BYTES_RECEIVED% %RESPONSE_FLAGS%>", noBytes, "")
 	proxy.AccessLog = append(proxy.AccessLog,
 		unknownPort, counterLog(both(ended, both(waited, lasted(accesslogv3.ComparisonFilter_LE, maxMute))), mute))

@@ -152,22 +152,23 @@ func (a Observer) CountConnections(proxy *tcpv3.TcpProxy, target string, passesT
 		stat := series(ir.FailedConnections, []string{target, endpointField, ",%RESPONSE_FLAGS%"})
 		return counterLog(both(gaveUp, duration), withReason(stat, "%UPSTREAM_TRANSPORT_FAILURE_REASON%", ir.ConnectionReasons, string(withoutText)))
 	}
-	silent := series(ir.FailedConnections, append(slices.Clone(fields), ir.ClosedField))
-	silence := ir.SilenceReasons
-	if a.RetriedSilence {
-		silence = slices.Concat(silence, ir.RetriedSilenceReasons)
+	empty := series(ir.FailedConnections, append(slices.Clone(fields), ir.ClosedField))
+	noBytes := ir.NoBytesReasons
+	if a.RetriedNoBytes {
+		noBytes = slices.Concat(noBytes, ir.RetriedNoBytesReasons)
 	}
-	endedSoon := both(LogType(logdatav3.AccessLogType_TcpConnectionEnd), lasted(accesslogv3.ComparisonFilter_LE, maxSilence))
+	endedSoon := both(LogType(logdatav3.AccessLogType_TcpConnectionEnd), lasted(accesslogv3.ComparisonFilter_LE, maxEmptyDuration))
 	proxy.AccessLog = append(proxy.AccessLog,
 		failed(lasted(accesslogv3.ComparisonFilter_LE, minTimeouts-time.Millisecond), signals.Closed),
 		failed(lasted(accesslogv3.ComparisonFilter_GE, minTimeouts), signals.ConnectTimeout),
-		counterLog(endedSoon, withReason(silent, ir.SilenceFormat, silence, "")),
+		counterLog(endedSoon, withReason(empty, ir.NoBytesFormat, noBytes, "")),
 	)
 }
 
 const (
-	// maxSilence is how soon a server must close a connection without a byte, for that to be a failure. Later it has closed an idle one.
-	maxSilence = 4 * time.Second
+	// maxEmptyDuration is how soon a server must close a connection without a byte, for that to be a failure.
+	// Later it has closed an idle one.
+	maxEmptyDuration = 4 * time.Second
 	// minTimeouts is the least that all attempts to connect take if they time out.
 	minTimeouts = connectAttempts * plaintextConnectTimeout / 3
 )

@@ -59,24 +59,24 @@ func TCPKeepalive() *corev3.TcpKeepalive {
 func detectDeadPeers(c *clusterv3.Cluster, port catalog.Port) {
 	c.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: TCPKeepalive()}
 	if access.ProtocolOf(port.Name, port.AppProtocol) == access.Undeclared {
-		pingSilentConnections(c)
+		pingIdleConnections(c)
 	}
 	if protocol := access.DeclaredProtocol(port.Name, port.AppProtocol); protocol == "grpc" || protocol == "http2" || protocol == "h2c" {
 		AddSocketOptions(c, userTimeout(DeadPeerTimeout))
 	}
 }
 
-// pingSilentConnections makes a new request of HTTP/2 send a ping if its connection has been silent, and close the
+// pingIdleConnections makes a new request of HTTP/2 send a ping if its connection has received nothing, and close the
 // connection if that gets no answer.
 //
 // A gRPC server closes a connection at the fourth ping that comes without a response in between, which slow calls
 // would cause. So a connection takes new requests for less time than four pings need.
-func pingSilentConnections(c *clusterv3.Cluster) {
-	const silence, timeout = observedConnectionAge/4 + time.Second, 10 * time.Second
+func pingIdleConnections(c *clusterv3.Cluster) {
+	const idle, timeout = observedConnectionAge/4 + time.Second, 10 * time.Second
 	options := upstreamHTTPOf(c.GetName())
 	http2 := cmp.Or(options.GetUseDownstreamProtocolConfig().GetHttp2ProtocolOptions(), options.GetExplicitHttpConfig().GetHttp2ProtocolOptions())
 	http2.ConnectionKeepalive = Pings(http2PingInterval, timeout)
-	http2.ConnectionKeepalive.ConnectionIdleInterval = durationpb.New(silence)
+	http2.ConnectionKeepalive.ConnectionIdleInterval = durationpb.New(idle)
 	c.TypedExtensionProtocolOptions = HTTPProtocolOptions(options)
 	limitConnectionAge(c)
 }

@@ -78,7 +78,7 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 			region:         c.Place.Region,
 			server:         server,
 			signals:        c.Signals,
-			retriedSilence: c.RetriedSilence,
+			retriedNoBytes: c.RetriedNoBytes,
 		})
 	case k == translate.RDS && name == HTTPName:
 		return translate.Shared(routesBuilder{ports: t.ports, caller: calling})

@@ -164,10 +164,10 @@ func (a *app) checkCluster(ctx context.Context, cluster *laptop.Cluster) *pb.Che
 	defer cancel()
 	facts := install.Look(ctx, cluster, install.ToAsk)
 	var fromReplica *pb.CheckResponse
-	if facts.Agent != nil { // a replica has answered; otherwise facts.Silent says why none has
+	if facts.Agent != nil { // a replica has answered; otherwise facts.NoAnswer says why none has
 		var err error
 		if fromReplica, err = checkAtReplica(ctx, cluster); err != nil { // the replica stopped meanwhile
-			facts.Agent, facts.Silent = nil, a.Connection.Explain(err).Error()
+			facts.Agent, facts.NoAnswer = nil, a.Connection.Explain(err).Error()
 		}
 	}
 	facts.AdaptAdvice(fromReplica.GetProblems())

@@ -149,7 +149,7 @@ func TestPodStartsOnlyWithCaptureACertificateAndAReadyEnvoy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	s := newStartGate(dir, slog.New(slog.DiscardHandler))
+	s := newStartHook(dir, slog.New(slog.DiscardHandler))
 	expectWaitingFor := func(reason string) {
 		t.Helper()
 		if err := s.waitReason(t.Context()); err == nil || !strings.Contains(err.Error(), reason) {

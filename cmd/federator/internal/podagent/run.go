@@ -91,7 +91,7 @@ func (a *app) run(ctx context.Context, pod *identity.SidecarPod) error {
 	debug.SetGCPercent(25) // there is one agent in every pod, and it is mostly idle
 	runtime.GOMAXPROCS(1)  // with more, each probe wakes several threads
 	log := a.Logger(cli.Log{Level: "info", Format: "json"})
-	start := newStartGate(inject.Directory, log)
+	start := newStartHook(inject.Directory, log)
 	probes := newProber(config.Actions, node.Addresses[0], dialProgram, log)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return serve(ctx, listener, routes(start, probes), log) })
@@ -168,11 +168,11 @@ func (a *app) keepCertificate(ctx context.Context, pod *identity.SidecarPod, log
 	return keeper.Run(ctx)
 }
 
-func routes(start *startGate, probes *prober) http.Handler {
+func routes(start *startHook, probes *prober) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+preparedPath, start.servePrepared)
 	mux.HandleFunc("GET "+inject.StartedPath, start.serveStarted)
-	mux.HandleFunc("GET "+inject.FlushedPath, newStopGate(start.admin, start.log).serveFlushed)
+	mux.HandleFunc("GET "+inject.FlushedPath, newStopHook(start.admin, start.log).serveFlushed)
 	mux.Handle("GET /", probes)
 	return mux
 }

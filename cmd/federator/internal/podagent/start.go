@@ -30,9 +30,9 @@ const (
 	pollEvery = 20 * time.Millisecond
 )
 
-// startGate answers the postStart hooks of the injected containers. The kubelet starts the next container only after a hook has
-// returned, so the gate holds back Envoy until its files exist, and the program until Envoy is ready.
-type startGate struct {
+// startHook answers the postStart hooks of the injected containers. The kubelet starts the next container only after a hook has
+// returned, so it holds back Envoy until its files exist, and the program until Envoy is ready.
+type startHook struct {
 	dir      string
 	log      *slog.Logger
 	timeout  time.Duration
@@ -44,16 +44,16 @@ type startGate struct {
 	admin *http.Client
 }
 
-func newStartGate(dir string, log *slog.Logger) *startGate {
+func newStartHook(dir string, log *slog.Logger) *startHook {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(dir, adminSocket))
 	}
 	admin := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
-	return &startGate{dir: dir, log: log, timeout: startWait, admin: admin}
+	return &startHook{dir: dir, log: log, timeout: startWait, admin: admin}
 }
 
 // awaitCapture waits for the capture rules. It never times out, because an exit counts against the backoff limit of a Job.
-func (s *startGate) awaitCapture(ctx context.Context) error {
+func (s *startHook) awaitCapture(ctx context.Context) error {
 	slow := time.AfterFunc(5*time.Second, func() {
 		s.log.Warn("the pod's connections are not captured yet, so its containers cannot start; check the federator CNI pod on this node")
 	})
@@ -73,7 +73,7 @@ func (s *startGate) awaitCapture(ctx context.Context) error {
 }
 
 // logGaps says which protections the capture rules lack on this node.
-func (s *startGate) logGaps(ctx context.Context) {
+func (s *startHook) logGaps(ctx context.Context) {
 	gaps, err := capture.Gaps(ctx)
 	if err != nil {
 		s.log.Warn("could not find out whether the capture rules are complete", "error", err)
@@ -83,13 +83,13 @@ func (s *startGate) logGaps(ctx context.Context) {
 	}
 }
 
-func (s *startGate) hasCertificate() bool {
+func (s *startHook) hasCertificate() bool {
 	_, err := os.Stat(filepath.Join(s.dir, svidDirectory, svid.CertificateFile))
 	return err == nil
 }
 
 // servePrepared answers when Envoy may start. Its bootstrap is written before this port opens, so only the certificate is awaited.
-func (s *startGate) servePrepared(_ http.ResponseWriter, r *http.Request) {
+func (s *startHook) servePrepared(_ http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), certificateWait)
 	defer cancel()
 	for !s.hasCertificate() && wait.For(ctx, pollEvery) {
@@ -98,7 +98,7 @@ func (s *startGate) servePrepared(_ http.ResponseWriter, r *http.Request) {
 
 // serveStarted answers when the pod's own containers may start. Once they have, it answers at once: the kubelet
 // asks again when Envoy restarts, and must keep managing the running containers meanwhile.
-func (s *startGate) serveStarted(_ http.ResponseWriter, r *http.Request) {
+func (s *startHook) serveStarted(_ http.ResponseWriter, r *http.Request) {
 	if s.started.Load() {
 		return
 	}
@@ -118,7 +118,7 @@ func (s *startGate) serveStarted(_ http.ResponseWriter, r *http.Request) {
 }
 
 // waitReason returns what the pod's containers still wait for, or nil.
-func (s *startGate) waitReason(ctx context.Context) error {
+func (s *startHook) waitReason(ctx context.Context) error {
 	switch {
 	case !s.captured.Load():
 		return errors.New("its connections are not captured")

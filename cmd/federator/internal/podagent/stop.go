@@ -20,8 +20,8 @@ const (
 	flushTimeout = 30 * time.Second
 )
 
-// stopGate answers the preStop hook that keeps Envoy running until it has delivered the program's last data.
-type stopGate struct {
+// stopHook answers the preStop hook that keeps Envoy running until it has delivered the program's last data.
+type stopHook struct {
 	log     *slog.Logger
 	admin   *http.Client
 	sockets func() ([]sockets.TCP, error)
@@ -31,13 +31,13 @@ type stopGate struct {
 	oneAtATime chan struct{}
 }
 
-func newStopGate(admin *http.Client, log *slog.Logger) *stopGate {
-	return &stopGate{log: log, admin: admin, sockets: sockets.Namespace{}.List, user: uint32(os.Getuid()), oneAtATime: make(chan struct{}, 1)}
+func newStopHook(admin *http.Client, log *slog.Logger) *stopHook {
+	return &stopHook{log: log, admin: admin, sockets: sockets.Namespace{}.List, user: uint32(os.Getuid()), oneAtATime: make(chan struct{}, 1)}
 }
 
 // serveFlushed answers when Envoy has delivered what the program has sent. The kubelet asks after the containers of a
 // Job have ended, but at once if a pod is deleted. So this first waits for the program to close its sockets.
-func (s *stopGate) serveFlushed(_ http.ResponseWriter, r *http.Request) {
+func (s *stopHook) serveFlushed(_ http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
 	select {
 	case s.oneAtATime <- struct{}{}:
@@ -56,12 +56,12 @@ func (s *stopGate) serveFlushed(_ http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *stopGate) programHasSockets() bool {
+func (s *stopHook) programHasSockets() bool {
 	all, _ := s.sockets() // after an error, serveFlushed lists them again and reports it
 	return slices.ContainsFunc(all, func(c sockets.TCP) bool { return c.Open && c.User != s.user })
 }
 
-func (s *stopGate) stats(ctx context.Context) (string, error) {
+func (s *stopHook) stats(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy"+sockets.StatsPath, nil)

@@ -21,7 +21,7 @@ func TestEnvoyIsStoppedOnceTheProgramHasEndedAndItsDataIsDelivered(t *testing.T)
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		adminWithoutStats := &http.Client{Transport: http.NewFileTransport(http.Dir(t.TempDir()))} // always answers 404
-		s := newStopGate(adminWithoutStats, slog.New(slog.DiscardHandler))
+		s := newStopHook(adminWithoutStats, slog.New(slog.DiscardHandler))
 		s.user = sidecar.User
 		s.sockets = func() ([]sockets.TCP, error) {
 			switch passed := time.Since(began); {

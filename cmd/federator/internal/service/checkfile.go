@@ -16,7 +16,7 @@ func (a *app) servicesCheckCmd() *cobra.Command {
 		if err != nil {
 			return "", nil, err
 		}
-		if s.Silent {
+		if s.NoServices {
 			warnings = append(warnings, `there is no "services:" key, so previously published services stay; use "services: []" to withdraw them`)
 		}
 		endpoints := 0

@@ -13,11 +13,11 @@ import (
 
 // Isolation carries out the drills that isolate this replica's region.
 type Isolation struct {
-	Region  string
-	Catalog *catalog.Catalog
-	Gate    *port.Gate
-	Log     *slog.Logger
-	Metrics *Metrics
+	Region   string
+	Catalog  *catalog.Catalog
+	Firewall *port.Firewall
+	Log      *slog.Logger
+	Metrics  *Metrics
 }
 
 // Follow cuts this replica off from other regions during an isolate drill, and updates the metrics of running
@@ -46,18 +46,18 @@ func (r *Isolation) Follow(ctx context.Context) error {
 	}
 }
 
-// CutOff returns the drill that isolates this region now. If that has changed, it shuts or
-// opens the gate to other regions.
+// CutOff returns the drill that isolates this region now. If that has changed, it blocks or
+// unblocks the connections to other regions.
 func (r *Isolation) CutOff(was string) string {
 	drill := r.Catalog.Conditions().CutOff
 	switch {
 	case drill == was:
 	case drill == "":
-		r.Gate.Shut(nil)
+		r.Firewall.Block(nil)
 		r.Metrics.cutOff.Set(0)
 		r.Log.Info("a drill no longer cuts this region off", "drill", was)
 	default:
-		closed := r.Gate.Shut(r.isForeign)
+		closed := r.Firewall.Block(r.isForeign)
 		r.Metrics.cutOff.Set(1)
 		r.Log.Warn("a drill cuts this region off from the others", "drill", drill, "closed", closed)
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/federator/federator/test/support/peertest"
 )
 
-func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
+func TestFirewallRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 	d := peertest.New(t)
 	server := d.Replica("us-west", "a", time.Now())
 	sibling := d.Replica("us-west", "b", time.Now())
 	foreign := d.Replica("eu-central", "c", time.Now())
-	gate := &port.Gate{}
-	p := server.Port(func(o *port.Options) { o.Gate = gate })
+	firewall := &port.Firewall{}
+	p := server.Port(func(o *port.Options) { o.Firewall = firewall })
 	echo(t, p.Listener(port.GRPC))
 	dial := func(r *peertest.Party) (*port.Conn, error) {
 		c, err := r.Dialer().Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica)
@@ -32,7 +32,7 @@ func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 		t.Fatal(err1, err2)
 	}
 	inOtherRegion := func(id identity.ID) bool { return id.Region != "us-west" }
-	if n := gate.Shut(inOtherRegion); n != 1 {
+	if n := firewall.Block(inOtherRegion); n != 1 {
 		t.Errorf("expected one connection to be closed, found %d", n)
 	}
 	if roundTrip(foreignConn) == nil {
@@ -42,34 +42,34 @@ func TestShutGateRefusesAndClosesTheConnectionsOfAnotherRegion(t *testing.T) {
 		t.Errorf("the connection of a sibling was cut: %v", err)
 	}
 	if _, err := dial(foreign); err == nil {
-		t.Error("another region connected through a shut gate")
+		t.Error("another region connected through the firewall")
 	}
 	if _, err := dial(sibling); err != nil {
 		t.Errorf("a sibling was refused: %v", err)
 	}
-	gate.Shut(nil) // opens the gate
+	firewall.Block(nil) // lets all peers through
 	if _, err := dial(foreign); err != nil {
-		t.Errorf("the gate is open again, and still refuses: %v", err)
+		t.Errorf("the firewall blocks no peer any more, and still refuses: %v", err)
 	}
-	if n := gate.Shut(func(identity.ID) bool { return false }); n != 0 {
-		t.Errorf("a gate that blocks no peer closed %d connections", n)
+	if n := firewall.Block(func(identity.ID) bool { return false }); n != 0 {
+		t.Errorf("a firewall that blocks no peer closed %d connections", n)
 	}
 }
 
-func TestShutGateBlocksOutgoingConnections(t *testing.T) {
+func TestFirewallBlocksOutgoingConnections(t *testing.T) {
 	d := peertest.New(t)
 	p := d.Replica("eu-central", "c", time.Now()).Port(nil)
 	echo(t, p.Listener(port.GRPC))
 	dialer := d.Replica("us-west", "a", time.Now()).Dialer()
-	dialer.Gate = &port.Gate{}
-	dialer.Gate.Shut(func(id identity.ID) bool { return id.Region != "us-west" })
-	if c, err := dialer.Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica); !errors.Is(err, port.ErrShut) {
+	dialer.Firewall = &port.Firewall{}
+	dialer.Firewall.Block(func(id identity.ID) bool { return id.Region != "us-west" })
+	if c, err := dialer.Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica); !errors.Is(err, port.ErrBlocked) {
 		if err == nil {
 			_ = c.Close()
 		}
-		t.Fatalf("expected %v, found %v", port.ErrShut, err)
+		t.Fatalf("expected %v, found %v", port.ErrBlocked, err)
 	}
-	dialer.Gate.Shut(nil) // opens the gate
+	dialer.Firewall.Block(nil) // lets all peers through
 	c, err := dialer.Dial(t.Context(), port.GRPC, p.Addr().String(), anyReplica)
 	if err != nil {
 		t.Fatal(err)

@@ -15,12 +15,12 @@ const (
 	confirmedFor = 2 * heardWithin
 )
 
-// silence is what the leader remembers about the reports that a step lacks.
+// outageTimer is what the leader remembers about the reports that a step lacks.
 //
-// A new version that refuses connections is silent, because gRPC does not report calls that reach no
+// A new version that refuses connections has no reports, because gRPC does not report calls that reach no
 // endpoint. So is a good one whose clients have lost their replica. Any silence holds a step. It fails a step
 // only for as long as clients confirm it, by reporting that they have had no answer.
-type silence struct {
+type outageTimer struct {
 	step     int
 	judgedAt time.Time
 	// since is when the new version last answered, and quietSince when clients began to confirm its silence.
@@ -33,9 +33,9 @@ type silence struct {
 	interrupted time.Time
 }
 
-// measureSilence adds to an observation how long the new version has been silent, down or overrun. It updates s.
+// measureOutage adds to an observation how long the new version has been without answers, down or overrun. It updates s.
 // founded is when the region was founded.
-func (r *Runner) measureSilence(s *silence, v *canary.View, o *rollout.Observation, founded, now time.Time) {
+func (r *Runner) measureOutage(s *outageTimer, v *canary.View, o *rollout.Observation, founded, now time.Time) {
 	step := v.Ballot(r.self()).Current()
 	if s.step == step.Number && now.Sub(s.judgedAt) > pausedAfter {
 		r.Load.Interrupt(now)
@@ -43,7 +43,7 @@ func (r *Runner) measureSilence(s *silence, v *canary.View, o *rollout.Observati
 	}
 	recovering := r.Load.Recovering(founded, now)
 	if s.step != step.Number {
-		*s = silence{step: step.Number, since: now, quietSince: now, downSince: now, piledSince: now}
+		*s = outageTimer{step: step.Number, since: now, quietSince: now, downSince: now, piledSince: now}
 		if recovering {
 			s.interrupted = now // the step's earlier reports may be lost
 		}
@@ -66,7 +66,7 @@ func (r *Runner) measureSilence(s *silence, v *canary.View, o *rollout.Observati
 	if o.Disrupted || recovering && !answered && !confirmed && len(recent.Stable) == 0 {
 		s.interrupted = now
 	}
-	o.SilentFor, o.QuietFor, o.DownFor = now.Sub(s.since), now.Sub(s.quietSince), now.Sub(s.downSince)
+	o.UnansweredFor, o.QuietFor, o.DownFor = now.Sub(s.since), now.Sub(s.quietSince), now.Sub(s.downSince)
 	o.Missed = r.missed(v, s.quietSince)
 	o.BaselineLost = r.Load.Restarted(founded) && step.Started.Sub(r.Load.Began()) < loadreport.ReconnectWithin
 	if o.Disrupted || !rollout.PiledUp(v.Spec.Analysis, *o) {

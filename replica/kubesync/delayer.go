@@ -16,14 +16,14 @@ import (
 // secretWait is how long the controller may take to report a Secret, before that counts as missing.
 const secretWait = 2 * time.Second
 
-// gate delays the new version of an object in two cases.
+// delayer delays the new version of an object in two cases.
 //
 // A version that names a new Secret waits until the controller has reported that Secret. Otherwise a listener that
 // changes to another certificate would be invalid for a moment, or for as long as the controller is down. An
 // EdgePolicy never waits longer than [secretWait], because it may also remove keys.
 //
 // The other kinds also wait while the EdgePolicies are stale, because a new route might be served without its policy.
-type gate struct {
+type delayer struct {
 	controllerDown, policiesAreStale func() bool
 
 	mu      sync.Mutex
@@ -39,8 +39,8 @@ type version struct {
 	since time.Time
 }
 
-func newGate(controllerDown, policiesAreStale func() bool) *gate {
-	return &gate{
+func newDelayer(controllerDown, policiesAreStale func() bool) *delayer {
+	return &delayer{
 		controllerDown:   controllerDown,
 		policiesAreStale: policiesAreStale,
 		applied:          map[compile.Key][]traffic.Name{},
@@ -49,61 +49,61 @@ func newGate(controllerDown, policiesAreStale func() bool) *gate {
 }
 
 // start ends the first listing, during which nothing waits.
-func (g *gate) start() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.started = true
+func (d *delayer) start() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.started = true
 }
 
-func (g *gate) admit(change kubefeed.Change) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (d *delayer) admit(change kubefeed.Change) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	key := change.Key
 	next := version{change, time.Now()}
-	if earlier, ok := g.waiting[key]; ok {
+	if earlier, ok := d.waiting[key]; ok {
 		next.since = earlier.since
 	}
-	g.waiting[key] = next
-	g.release(key)
+	d.waiting[key] = next
+	d.release(key)
 }
 
-func (g *gate) setKnown(secrets map[traffic.Name]*compile.Secret) {
-	g.mu.Lock()
-	g.known = secrets
-	g.mu.Unlock()
-	g.releaseAll()
+func (d *delayer) setKnown(secrets map[traffic.Name]*compile.Secret) {
+	d.mu.Lock()
+	d.known = secrets
+	d.mu.Unlock()
+	d.releaseAll()
 }
 
 // run applies the versions that have waited long enough, until ctx ends.
-func (g *gate) run(ctx context.Context) {
+func (d *delayer) run(ctx context.Context) {
 	for wait.Poll(ctx, secretWait/4) {
-		g.releaseAll()
+		d.releaseAll()
 	}
 }
 
-func (g *gate) releaseAll() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for key := range g.waiting {
-		g.release(key)
+func (d *delayer) releaseAll() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for key := range d.waiting {
+		d.release(key)
 	}
 }
 
 // release applies a waiting version if it is due. The caller holds the lock.
-func (g *gate) release(key compile.Key) {
-	v := g.waiting[key]
-	expected := func(name traffic.Name) bool { return g.known[name] == nil && !slices.Contains(g.applied[key], name) }
-	patient := time.Since(v.since) < secretWait || key.Kind != edgepolicy.Kind && g.controllerDown()
-	if g.started && patient && slices.ContainsFunc(v.Secrets, expected) {
+func (d *delayer) release(key compile.Key) {
+	v := d.waiting[key]
+	expected := func(name traffic.Name) bool { return d.known[name] == nil && !slices.Contains(d.applied[key], name) }
+	patient := time.Since(v.since) < secretWait || key.Kind != edgepolicy.Kind && d.controllerDown()
+	if d.started && patient && slices.ContainsFunc(v.Secrets, expected) {
 		return
 	}
-	if g.started && key.Kind != edgepolicy.Kind && !v.Deleted && g.policiesAreStale() {
+	if d.started && key.Kind != edgepolicy.Kind && !v.Deleted && d.policiesAreStale() {
 		return
 	}
-	delete(g.waiting, key)
-	delete(g.applied, key)
+	delete(d.waiting, key)
+	delete(d.applied, key)
 	if len(v.Secrets) > 0 {
-		g.applied[key] = v.Secrets
+		d.applied[key] = v.Secrets
 	}
 	v.Apply()
 }

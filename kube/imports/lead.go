@@ -33,8 +33,8 @@ const (
 	maxRounds = 6
 )
 
-func newTerm(c follow.Catalog) *term {
-	return &term{
+func newLeadership(c follow.Catalog) *leadership {
+	return &leadership{
 		follower: follow.New(c, locality.Equivalent),
 		queue:    newQueue(), planners: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		throttle: writeThrottle{histories: map[catalog.ServiceName]*writeHistory{}}, gone: map[catalog.ServiceName]time.Time{},
@@ -42,9 +42,9 @@ func newTerm(c follow.Catalog) *term {
 	}
 }
 
-// lead runs one term, the time for which this replica holds the Lease: it writes the imports until ctx ends.
+// lead writes the imports while this replica holds the Lease, which is until ctx ends.
 func (w *Writer) lead(ctx context.Context) {
-	t := newTerm(w.own)
+	t := newLeadership(w.own)
 	watch := w.cfg.Catalog.Watch()
 	defer watch.Close()
 	w.leading.Store(t)
@@ -71,7 +71,7 @@ func (w *Writer) lead(ctx context.Context) {
 }
 
 // follow queues services after catalog changes, outages and resyncs.
-func (w *Writer) follow(ctx context.Context, t *term, watch *catalog.Watch) error {
+func (w *Writer) follow(ctx context.Context, t *leadership, watch *catalog.Watch) error {
 	resyncTicker := time.NewTicker(resync)
 	defer resyncTicker.Stop()
 	recheck := time.NewTicker(recheckInterval)
@@ -107,7 +107,7 @@ func (w *Writer) follow(ctx context.Context, t *term, watch *catalog.Watch) erro
 	}
 }
 
-func (w *Writer) queueChanged(t *term, ch catalog.Changes) {
+func (w *Writer) queueChanged(t *leadership, ch catalog.Changes) {
 	services, all := t.follower.Take(ch)
 	if all {
 		w.queueAll(t)
@@ -122,7 +122,7 @@ func (w *Writer) queueChanged(t *term, ch catalog.Changes) {
 // A changed service usually comes here twice. The first call only learns how urgent its writes are, and requeues it with that
 // urgency, so that the queue can order all changed services. The second call plans again and writes. A plan with the highest
 // urgency is executed in the first call.
-func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, urgency Urgency) {
+func (w *Writer) handle(ctx context.Context, t *leadership, name catalog.ServiceName, urgency Urgency) {
 	p, due := w.plan(t, name)
 	if len(p.Writes) > 0 && urgency == unplanned && p.Urgency > Dead { // Dead, the lowest value, is the most urgent
 		t.queue.requeue(name, p.Urgency)
@@ -159,7 +159,7 @@ func (w *Writer) handle(ctx context.Context, t *term, name catalog.ServiceName, 
 //
 // w.limit limits the rate of API writes for all services together. t.throttle pauses a single service whose writes another
 // controller keeps reverting. It only records the writes here; [Writer.plan] applies the pause.
-func (w *Writer) execute(ctx context.Context, t *term, name catalog.ServiceName, p *Plan) bool {
+func (w *Writer) execute(ctx context.Context, t *leadership, name catalog.ServiceName, p *Plan) bool {
 	for i := range p.Writes {
 		write := &p.Writes[i]
 		if u := p.urgency(i); i > 0 && t.queue.hasMoreUrgent(u) {
@@ -190,7 +190,7 @@ func (w *Writer) execute(ctx context.Context, t *term, name catalog.ServiceName,
 
 // continueAfterRefusal executes the writes that follow a rejected one and do not depend on it. A missing
 // permission or an admission webhook must not leave clients on dead endpoints.
-func (w *Writer) continueAfterRefusal(ctx context.Context, t *term, name catalog.ServiceName, p *Plan, refused int) {
+func (w *Writer) continueAfterRefusal(ctx context.Context, t *leadership, name catalog.ServiceName, p *Plan, refused int) {
 	// made collects the successful writes for the throttle. The throttle uses the intent, the plan's inputs, to distinguish
 	// writes that follow a real change from writes that repeat reverted ones.
 	made := Plan{intent: p.intent}
@@ -244,7 +244,7 @@ func (w *Writer) send(ctx context.Context, name catalog.ServiceName, write *Writ
 }
 
 // failed requeues a service after a failed write.
-func (w *Writer) failed(ctx context.Context, t *term, name catalog.ServiceName, write *Write, err error) {
+func (w *Writer) failed(ctx context.Context, t *leadership, name catalog.ServiceName, write *Write, err error) {
 	kind := kindOfObject(write.Object)
 	switch {
 	case ctx.Err() != nil:
@@ -288,7 +288,7 @@ func (w *Writer) checkSliceOwner(ctx context.Context, name catalog.ServiceName, 
 }
 
 // plan plans one service. It also returns when to plan it again without a change, or zero.
-func (w *Writer) plan(t *term, name catalog.ServiceName) (Plan, time.Time) {
+func (w *Writer) plan(t *leadership, name catalog.ServiceName) (Plan, time.Time) {
 	t.planners <- struct{}{} // limits how many CPUs plan at once
 	defer func() { <-t.planners }()
 	in, due := w.input(t, name, knowledgeAge)
@@ -307,7 +307,7 @@ func (w *Writer) plan(t *term, name catalog.ServiceName) (Plan, time.Time) {
 
 // input collects the inputs of a plan. It also returns when they will next change without an event, as at the next step
 // of a ramp, or zero.
-func (w *Writer) input(t *term, name catalog.ServiceName, maxKnowledgeAge time.Duration) (Input, time.Time) {
+func (w *Writer) input(t *leadership, name catalog.ServiceName, maxKnowledgeAge time.Duration) (Input, time.Time) {
 	now := time.Now()
 	// Read the Knowledge (the versions of this replica's data) before the service. In the other order, an outdated service could look
 	// recent, and the plan could overwrite newer objects.
@@ -337,7 +337,7 @@ func (w *Writer) input(t *term, name catalog.ServiceName, maxKnowledgeAge time.D
 
 // hideLeftovers hides a deleted import's objects from the plan while the garbage collector may
 // still delete them, and returns until when.
-func (t *term) hideLeftovers(in *Input, now time.Time) time.Time {
+func (t *leadership) hideLeftovers(in *Input, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	hasLeftovers := len(in.Facts.Slices)+len(in.meshCopies) > 0 || in.Facts.Service != nil && isManaged(in.Facts.Service, in.Name.Name)
