@@ -142,6 +142,8 @@ func internalListenerExtension() Document {
 //
 // The layer that turns taps on comes from the replicas, as do those in more. Envoy waits for them at its start, but only
 // briefly.
+//
+// Envoy removes runtime guards after some releases, which is why check reports a newer Envoy as envoy-untested.
 func envoyRuntime(more ...string) Document {
 	source := translate.OverADS()
 	source.InitialFetchTimeout = durationpb.New(time.Second)

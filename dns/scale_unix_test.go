@@ -37,6 +37,10 @@ func measureHealthChanges(t *testing.T, services, changes int) changeCost {
 }
 
 // One health change may cost at most 1.2 times as much among 100,000 services as among 1,000.
+//
+// The cost of one health change is measured in one process with a catalog and a DNS server, without a network. Endpoints fail and
+// recover in turns. Each change includes the gossiped update, the delta that confirms it, the new answers, two queries, and
+// garbage collection. The allocations do not grow with the catalog, but the collector takes longer to mark a larger heap.
 func TestPerformanceHealthChange(t *testing.T) {
 	result.Require(t)
 	changes := result.Size(200_000, 1000) // enough for several garbage collections of the large heap

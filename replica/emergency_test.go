@@ -72,6 +72,18 @@ func (f *simFederation) reachIf(s rareState, err error) {
 // "make replay" fixes those too. No seed runs in CI, because any of them may meet a rare fault by chance.
 //
 //	FEDERATOR_SUITES=full FEDERATOR_SEED=17 go test ./replica -run TestEmergencies -seeds 1 -count 5
+//
+// Every fourth seed instead takes backups, changes the keys, the members or the authority region, and then destroys replicas or a
+// region, or restores an old backup. In all seeds, a simulated operator runs the commands that check and errors print: ca
+// takeover, region delete, region recover, leave, and rotations with --without.
+//
+// No replica may ever return to older health, run two drills, withdraw a running machine of its region, or accept a deleted
+// object again unless its own disk went back. Five seconds into a fault, each must answer with live endpoints, and each quorum
+// must accept a write. A minute after a prescribed command, check must no longer give that advice. A batch of 200 seeds must
+// reach each rare state, such as a reported lost write.
+//
+// A wrong clock affects TLS, certificates, heartbeats, the times of Raft commands and the ends of objects. Only in a replay does
+// it also shift time.Now in the replica's goroutines and timers.
 func TestEmergencies(t *testing.T) {
 	suite.Full.Require(t)
 	count := cmp.Or(*emergencySeeds, 200)

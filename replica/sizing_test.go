@@ -52,6 +52,17 @@ var sizingZones = []string{"a", "b", "c"}
 type sizingLayout struct{ regions, replicasPerRegion, services int }
 
 // TestPerformanceSizing records what a replica needs in federations with capacities, xDS clients, load reports and a drill.
+//
+// Whole replicas run in one process and in virtual time, on a network that loses nothing and delays packets by 10 to 100 ms. The
+// figures are those of the process, divided by the replicas, so they include the clients. A run takes up to ten minutes and 3
+// GiB. Bytes include the headers of IP, TLS and gRPC.
+//
+// Each client follows all services through the real xDS server, without TLS. It reports the requests that it would have sent,
+// with the noise of random arrivals. One region's clients ask for 125 % of its capacity. The test fails if the clients' weights
+// overload a zone by more than 5 %, if the drilled region keeps traffic or does not get it back, or if check finds a new problem.
+//
+// Each region has one replica or three. Every region exports 100 services with a capacity, with two endpoints in each of three
+// zones. Each zone has one xDS client, which reports its load on all services. A drill then evacuates one region.
 func TestPerformanceSizing(t *testing.T) {
 	result.Require(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(defaultGCPercent)) // as in a real replica, unlike the setting of TestMain

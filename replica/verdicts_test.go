@@ -34,6 +34,11 @@ const (
 // the scope. "passed" must never be followed by an outage, and an application without a flaw whose callers are seen must pass.
 //
 //	FEDERATOR_SEED=17 go test ./replica -run TestVerdicts -seeds 1 -v
+//
+// An application has up to three services in a chain, six kinds of clients, any mix of machines' reports, mTLS and load queries,
+// and at most one of nine flaws. No flaw is drawn beyond the limits of a drill's evidence that the manual names. The modelled
+// calls follow the replicas' answers, and reach them through the real lease client, load reports and queries.
+// TestVerdictsOfRealPrograms in test/machines plays twelve cases with real servers, proxies and firewalls.
 func TestVerdicts(t *testing.T) {
 	t.Parallel()
 	count := uint64(5)
@@ -148,7 +153,7 @@ func (a *simApp) runDrill(conn *grpc.ClientConn) (verdict string, why []string) 
 	return "", nil
 }
 
-// summarizeTruths logs the table of test/SIMULATIONS.md. In a large batch, both properties must have had their chance to fail.
+// summarizeTruths logs how often each verdict was right. In a large batch, both properties must have had their chance to fail.
 func summarizeTruths(t *testing.T, played []truth) {
 	runs := map[string]int{}
 	outages := map[string]int{}

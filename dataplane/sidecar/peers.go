@@ -221,6 +221,9 @@ func InNetwork(s *catalog.Service, topology *catalog.Topology) []catalog.Backend
 // the connection from being accepted until its first bytes have arrived. The TTL grants nothing, and needs no other port.
 const (
 	// AnnouncingTTL says that the caller speaks first if the server has a sidecar.
+	//
+	// A handshake that passes gateways can still be late, if the caller lacks CPU or the service has just got its first sidecar. A
+	// strict port never has to guess.
 	AnnouncingTTL = 200
 	// CertainTTL says that the caller speaks first to any server. Its own capture rules then also delay the connection,
 	// which a gateway cannot do.

@@ -180,7 +180,11 @@ func TestSimulatedDrillsTellAFaultFromNoise(t *testing.T) {
 	}
 }
 
-// The logs of this test and the next have the rows of the tables in test/SIMULATIONS.md.
+// The logs of this test and the next have the figures in test/SIMULATIONS.md.
+//
+// Each service has one to three callers, which send 0.3 to 300 requests a second each. Its routine errors are up to 20 %, and
+// drift by about a tenth. Once an hour it has a burst of errors or of slow calls, which lasts 1 to 5 s. The destination is 150 ms
+// farther away. A longer incident during a drill aborts it, whatever its cause. With several regions, false aborts add up.
 func TestSimulatedRatesOfFalseAborts(t *testing.T) {
 	suite.Full.Require(t)
 	for _, c := range []struct{ services, drills int }{{1, 2000}, {10, 1000}, {100, 400}, {1000, 100}} {

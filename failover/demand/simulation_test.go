@@ -219,6 +219,15 @@ func (s *simulation) publish(second int) {
 	}
 }
 
+// TestSimulatedTrafficIsStable logs the table of capacity in test/SIMULATIONS.md.
+//
+// Five regions run at 70 % of their servers' limit, with a capacity of 80 %. Clients retry twice, and reports and published rates
+// are up to 5 s late. An autoscaler's new endpoints take 3 minutes. An update is a change of one region's weights, and a turn is
+// a reversal of its local share by 5 points or more.
+//
+// The false report costs requests only in the seconds in which some regions have not received it yet. When a region reports
+// nothing, only the retries of others reveal its load. Traffic then returns to it about every 10 minutes, until the retries begin
+// again.
 func TestSimulatedTrafficIsStable(t *testing.T) {
 	const seconds = 1800
 	seeds := 1

@@ -13,6 +13,7 @@ import (
 // A tombstone is the version that a deletion leaves. While a region stores it, no older copy can take effect there, and the next
 // write of the name outranks it. Each region drops it by its own clock, after [catalog.TombstoneLifetime], and asks nobody.
 
+// A copy of a data directory that is older than a tombstone's lifetime can bring the deleted object back.
 const (
 	// ExpireEvery is how often the leader looks for expired tombstones.
 	ExpireEvery = time.Minute

@@ -171,6 +171,8 @@ func httpCheck(a *traffic.ExternalAuth, cluster string, headers []*corev3.Header
 
 // checkRetries repeats a check that no server has received. Envoy could not limit the repetitions of one that was sent, and
 // that may crash every server that gets it.
+//
+// A check whose connection is reset fails. The retries, faults and rate limits of the server's TrafficPolicy do not apply.
 func checkRetries(limit time.Duration) *corev3.RetryPolicy {
 	unsent := envoy.RetryUnsent()
 	priority := unsent.GetRetryPriority()

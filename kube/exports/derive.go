@@ -136,6 +136,9 @@ func affinityOf(service *corev1.Service) uint32 {
 }
 
 // omissions counts the parts of a valid export that are omitted or changed.
+//
+// An export omits EndpointSlices of type FQDN, loopback and multicast addresses, the highest addresses beyond maxEndpoints, an
+// appProtocol that is too long, and the labels and annotations that package catalog reserves or finds invalid or too many.
 type omissions struct {
 	fqdnSlices int // slices with names instead of addresses
 	addresses  int // endpoints without a usable address

@@ -31,6 +31,9 @@ var (
 // addresses and ports for the old one, and skip the NAT rules. The guards drop such a SYN, which would delay the call.
 //
 // It does nothing if the kernel lacks CONFIG_NF_CONNTRACK_TIMEOUT. namespace is that of the table.
+//
+// Without these timeouts, Linux forgets the redirection of an idle connection after 5 days, or after a minute once it is
+// half-closed. The next data from the server then resets it.
 func (r *ruleset) setTimeouts(namespace string, outboundPort uint16) {
 	err := transact(namespace, func(conn *nftables.Conn) error {
 		trial := conn.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: "federator-trial"})

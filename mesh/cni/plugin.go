@@ -3,6 +3,11 @@
 // The [Daemon] runs on each node. It notes which pods wait for capture, and adds federator to the node's chain of CNI
 // plugins. That plugin only reads the notes: it calls no server, so it cannot hold up the other pods of the node.
 // A pod whose network was created without the plugin, or before its note, waits until the daemon has captured it.
+//
+// The notes are in /run/federator-cni. A daemon that is down delays only injected pods, and one that captures a pod late neither
+// restarts nor deletes it, so a Job counts no failure. If the network plugin rewrites its configuration, the daemon adds the
+// plugin again within 5 seconds. It edits only a .conflist file of CNI 0.3.0 to 1.1.0 whose first plugin is in the directory of
+// binaries. With Multus's .conf file, or with a wrong directory, it logs a warning and captures every pod itself.
 package cni
 
 import (

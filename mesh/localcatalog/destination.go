@@ -59,6 +59,12 @@ func (c *Catalog) rebuildAnswers(s *service) {
 }
 
 // localDestination decides whether the sidecar or kube-proxy chooses the endpoint.
+//
+// kube-proxy always chooses behind an external address that is filtered by loadBalancerSourceRanges, so no route applies there.
+// Otherwise a route gives the choice to the sidecar, and so does a TrafficPolicy while an endpoint is usable. Without either,
+// kube-proxy keeps the Services that only the node can serve rightly, the second family of a dual-stack Service, and one whose
+// slices list a pod of another namespace. A connection that kube-proxy forwards uses mTLS if all endpoints have a sidecar, or if
+// the port is strict.
 func (c *Catalog) localDestination(s *service, port Port, ipv6, filtered bool) sidecar.Destination {
 	d := sidecar.Destination{Kind: sidecar.LocalService, Service: s.Name, Port: port.Number}
 	config := s.views[""].Traffic

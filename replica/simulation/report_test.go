@@ -9,7 +9,17 @@ import (
 )
 
 // This is a measurement, not a check. It simulates federations of several sizes, and records their traffic as the
-// table in docs/reference/measurements.md.
+// table in test/performance/README.md.
+//
+// It runs in one process and in virtual time. Each region has one replica and one service, and runs the
+// real Raft, catalog, gossip, failure detection, replication and signing. The network loses nothing, and delays each packet by
+// between 10 and 100 ms. Bytes include the headers of IP, TLS and gRPC, but no acknowledgements or handshakes. Events count what
+// is sent in addition to the traffic at rest.
+//
+// The rows of a failed region count the packets that are sent to it until all replicas have stopped using it.
+//
+// A join has converged when all replicas have the new region's services and round-trip times. Three of its seconds are the wait
+// for those measurements to settle.
 func TestPerformanceRegions(t *testing.T) {
 	result.Require(t)
 	// 100 regions keep 1 GiB alive. Collecting less often shortens the run.

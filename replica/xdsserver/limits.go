@@ -13,7 +13,7 @@ import (
 	"github.com/federator/federator/xds/translate"
 )
 
-// The limits of clients; xds/DESIGN.md lists them.
+// These limits protect a replica from a faulty client.
 const (
 	maxRequestBytes = 8 << 20
 	maxNames        = 50_000 // in one request

@@ -38,6 +38,11 @@ import (
 const rateLimitTable = "ingress"
 
 // The requests alternate between a rule with a limit and one without, so that both see the same load of the machine.
+//
+// A region has three agents and two Envoys on one machine. One client sends 10,000 requests to a rule
+// with a limit, in turns with requests to a rule without one. Envoy asks any replica, so two of three requests need a second
+// call, to the replica that keeps the count. Between machines, each call adds a round trip. The deviation is measured over 20
+// seconds.
 func TestPerformanceLatencyOfARegionalLimit(t *testing.T) {
 	result.Require(t)
 	r := newEdgeRegion(t)
@@ -252,6 +257,10 @@ func (r *edgeRegion) measureLimit(t *testing.T, how string, load func(t *testing
 	record(result.Row{What: "Deviation from a limit of half that rate", Unit: result.Percent, Value: deviation, Max: 5})
 }
 
+// TestPerformanceRegionalLimitAtTheHighestRate measures how many checks the replicas can make.
+//
+// 128 clients send as fast as they get answers, for ten seconds. With direct calls, the clients ask the
+// replicas themselves, as Envoy would.
 func TestPerformanceRegionalLimitAtTheHighestRate(t *testing.T) {
 	result.Require(t)
 	r := newEdgeRegion(t)

@@ -201,6 +201,13 @@ func (g *kubeGateway) changeRoutes(routes int) (stop func()) {
 	}
 }
 
+// TestPerformanceKubernetesRoute measures how soon a new HTTPRoute serves.
+//
+// One agent reads a real API server with 3,000 HTTPRoutes, which each have a host of their own on one ingress
+// gateway. Ten of them change every second, and the agent is still writing their statuses. Meanwhile the test creates 101 routes,
+// one after another. The time is from the start of the request to the API server until the first response of the backend. The
+// baseline is the time until the API server has answered that request. All of them share the cores, and etcd does not sync its
+// disk.
 func TestPerformanceKubernetesRoute(t *testing.T) {
 	result.Require(t)
 	if os.Geteuid() != 0 {

@@ -117,6 +117,11 @@ func (g *routedGateway) timeNewRoute(n int) float64 {
 	return awaitAnswer("backend").Sub(began).Seconds()
 }
 
+// TestPerformanceIngressRoutes measures how a gateway's memory, and the time for a new route, grow with its routes.
+//
+// The test deletes one route and applies it again, 41 times, at the large and the small gateway in turns. The
+// time is the median from the start of the call that "federator apply" makes to the first response of the backend. It includes
+// the write to Raft. The memory is VmRSS of Envoy when it has become ready.
 func TestPerformanceIngressRoutes(t *testing.T) {
 	result.Require(t)
 	const few = 30

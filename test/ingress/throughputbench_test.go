@@ -307,6 +307,19 @@ func startContender(t *testing.T, name, backend, config, program string, args ..
 	return &contender{name: name, address: ip + ":8080", pid: cmd.Process.Pid}
 }
 
+// TestPerformanceIngressThroughput compares a gateway with other proxies.
+//
+// 32 connections send plaintext HTTP/1.1 requests to a server that answers with six bytes. The proxies take
+// turns, in 31 rounds of 10,000 requests, and the figures are medians. The client and the server share the cores with the proxy.
+// The minimal Envoy has one route and one cluster, and Envoy's defaults. nginx 1.22 and Traefik 3.7 have one route and one
+// thread.
+//
+// The Envoy like Envoy Gateway's has a hand-written copy of the settings that Envoy Gateway 1.9 generates for one HTTPRoute
+// without policies. That includes its default access log, whose lines go to a file. Nothing collects them, and no control plane
+// runs.
+//
+// The hand-written Envoy with a gateway's defaults does most of a gateway's additional work, with one static route. With small
+// responses and no TLS, as here, that work has its largest share.
 func TestPerformanceIngressThroughput(t *testing.T) {
 	result.Require(t)
 	f, backend := performance.NewFleet(t), startLeanServer(t)

@@ -20,6 +20,10 @@ const (
 	lostFlip = time.Minute
 )
 
+// TestPerformanceKubernetesHealth measures how soon another cluster's import follows a pod.
+//
+// A readiness change passes through two agents and two API servers on one machine, so add the network latency between your
+// regions.
 func TestPerformanceKubernetesHealth(t *testing.T) {
 	result.Require(t)
 	took := timeHealthChanges(t, result.Size(timedChanges, 4))

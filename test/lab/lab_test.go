@@ -69,6 +69,16 @@ func TestAScheduledDrillBeginsOnceWhateverHappensToLeaders(t *testing.T) {
 	play(t, fleet.Program(t), lab.Wide(), lab.SlowScenarios())
 }
 
+// TestWrongClocks runs agents and commands whose wall clock the test sets.
+//
+// Three regions with seven replicas run under the usual checkers, on linux/amd64. When the clock of a leader or of its whole
+// region is two hours ahead, maintenances, an evacuation and a drill must last as long as planned, even those started on that
+// machine. When it is two hours behind, every DNS answer must follow an earlier maintenance and evacuation. check must name the
+// clock in both cases. After the clocks are set, another region must be able to stop an evacuation, also one that was dated ahead
+// while no majority agreed on the time.
+//
+// TLS uses the machine's own clock, so a replica whose clock is before the start of the certificates loses its connections. It
+// keeps answering lookups, but its writes reach no other replica until the clock is set.
 func TestWrongClocks(t *testing.T) {
 	suite.Full.Require(t)
 	play(t, wrongclock.Program(t, "../.."), lab.Clocks(), lab.ClockScenarios())

@@ -22,6 +22,12 @@ const (
 	roundVariable = "SOAK_ROUND"
 )
 
+// TestSoak plays rounds of random faults in three regions of three replicas.
+//
+// The faults include paths that lose only TCP, only UDP or only large packets, a frozen file system, and a replica that is put
+// back to a copy of its data directory. During each round, an operator takes over the authority and rotates the gossip key,
+// writes conflicting evacuations, or restores, recovers, removes or revokes in a fourth region. After a failed round, the test
+// continues if the federation recovers. Without SOAK it runs for ten minutes, in which an agent's memory still grows by itself.
 func TestSoak(t *testing.T) {
 	if os.Getenv(soakVariable) == "" {
 		t.Skipf("set %s to a duration such as 10m (make soak)", soakVariable)

@@ -357,6 +357,29 @@ func (c *loadedChain) highestRate() float64 {
 	return math.Round(rate)
 }
 
+// TestPerformanceApplication measures a chain of services with sidecars behind a gateway.
+//
+// Five services call each other in a chain over HTTP/1.1, and do no other work. Each runs under "federator run --mesh" in a
+// network namespace of its own, with the default sidecar. It requires mTLS, and an access policy allows only one caller, method
+// and path prefix. The client sends plaintext to an ingress gateway with one worker thread. All processes share the cores.
+//
+// The baseline has the same programs, with a hand-written Envoy in place of each sidecar and of the gateway. These Envoys use
+// mTLS, read HTTP at the same ten places, and have as many worker threads. They have no capture rules, policies or golden
+// signals. In a third chain, the programs call each other directly.
+//
+// For the rate at any latency, 32 clients send as fast as they get answers. The chains take turns, in five rounds of 1.5 seconds.
+//
+// For the rate with a limit, the client starts requests at a constant rate, whether or not earlier ones have ended, and counts
+// each latency from the time at which the request was due. A trial passes if no request fails, and 99 % of those in five seconds
+// take less than 100 ms. The chains take turns, in 13 trials each. The rate rises after a pass and falls after a failure, by 7 %
+// near the limit. The result is the median of its peaks, so one spoiled trial does not decide it. Before each trial, the test
+// opens as many connections on each hop as requests start in 100 ms.
+//
+// The two cores set the limit. The slowest requests follow a pause, because sidecars close idle connections and must then open
+// them again. The baseline keeps its connections.
+//
+// Before and after the load, the test checks that each service refuses plaintext, another caller and another path. It also checks
+// that the golden signals of each hop have counted at least all answered requests as encrypted.
 func TestPerformanceApplication(t *testing.T) {
 	result.Require(t)
 	w := world.Start(t, west)

@@ -128,6 +128,10 @@ func overloadReplica(t *testing.T, prepare func(*regions) load.Call) {
 	}.flood(t)
 }
 
+// TestAReplicaKeepsItsHeartbeatsAheadOfHandshakes tests that a replica refuses the work that it has no CPU for.
+//
+// Like the next tests, it offers a replica with 100 millicores ten times its peak rate, and logs the useful work and the time of
+// the recovery.
 func TestAReplicaKeepsItsHeartbeatsAheadOfHandshakes(t *testing.T) {
 	overloadReplica(t, (*regions).handshake)
 }

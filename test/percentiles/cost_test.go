@@ -159,6 +159,17 @@ func (f federation) measure(r *fleet.Replica, period time.Duration) usage {
 	}
 }
 
+// TestPerformanceGoldenSignalsInAReplica measures what the reports of many sidecars cost a replica.
+//
+// A real Envoy calls ten services with varying delays, of which three also return errors. The test records one
+// of its reports. 1,000 simulated sidecars then send that report every 5 seconds to one real replica, each over its own mTLS
+// connection. They have 100 identities, and call 100 services in groups of ten. The baseline is the same replica with the same
+// connections, before the reports begin. The simulated sidecars have no xDS streams. In a region of several replicas, each
+// receives a part of the reports, and copies the results of the others.
+//
+// The sidecars then also send load reports about their ten services. Each period lasts 30 seconds, and the cost of one scrape of
+// the replica's metrics a minute is added. "go test -run '^$' -bench Report ./telemetry/envoystats" measures the work on a report
+// alone.
 func TestPerformanceGoldenSignalsInAReplica(t *testing.T) {
 	result.Require(t)
 	sidecars := result.Size(1000, 20)

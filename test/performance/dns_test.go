@@ -61,6 +61,19 @@ type dnsBench struct {
 	endpoints      []string
 }
 
+// TestPerformanceDNS compares the CPU time for a query with that of NSD.
+//
+// dnsperf sends UDP queries with EDNS for random services over loopback, in bursts from eight sockets. A service has three
+// endpoints and five names, so 1,000 names are 200 services. Every service is queried once before the measurement, which consists
+// of runs of one second.
+//
+// The figure is the CPU time of all the server's processes, divided by the answered queries. It includes the agent's idle CPU,
+// which matters at the lower rate. The baseline is NSD with the same records, one server process and no rate limit. Debian builds
+// NSD without recvmmsg. The rows that are compared with both servers use 1,000 names and 20,000 queries a second. CoreDNS 1.15
+// has only the plugins cache and forward, and its cache holds every answer.
+//
+// For the rows with health changes, the agent runs real HTTP checks whose result changes at every probe. The baseline is the sum
+// of the CPU time for the queries alone and for the changes alone.
 func TestPerformanceDNS(t *testing.T) {
 	result.Require(t)
 	findProgram(t, "nsd")

@@ -52,6 +52,12 @@ func TestPerformanceFileEdit(t *testing.T) {
 	}
 }
 
+// TestPerformanceEdit measures the time from an edit until DNS answers with it.
+//
+// An edit gives the endpoints of one service new addresses, and its time ends with the first DNS answer that has them. It starts
+// when the services file is renamed into place, when the command's process or the API call starts, or when the EndpointSlice is
+// sent to a real API server. For the file and for Kubernetes, it includes 50 ms in which the agent collects further changes. In
+// Kubernetes, the agent has just started, and is still writing other imports.
 func TestPerformanceEdit(t *testing.T) {
 	result.Require(t)
 	large, small := StartAgent(t, WithEndpoints(largeEndpoints())), StartAgent(t, WithEndpoints(baselineEndpoints))
@@ -77,6 +83,13 @@ func TestPerformanceEdit(t *testing.T) {
 	}
 }
 
+// TestPerformanceMemory measures the memory of the owner of a large services file.
+//
+// The owner is the replica that reads the services file and publishes it. The figures are VmRSS and VmHWM of its process. The
+// first is the larger of two readings: directly after the last edit, and when the agent is idle again. Provision for the peak.
+//
+// The last row is the lowest RssAnon of the next 130 s, in which the replica returns its free memory. The first row also counts
+// the garbage of the edits, the program file, and the mapped part of the Raft log.
 func TestPerformanceMemory(t *testing.T) {
 	result.Require(t)
 	a := StartAgent(t, WithEndpoints(largeEndpoints()))

@@ -10,6 +10,12 @@ import (
 	"github.com/federator/federator/test/performance/result"
 )
 
+// TestPerformanceIdle compares the CPU time of an idle agent with and without a large catalog.
+//
+// Both agents run during the same two minutes, which include one of Go's periodic garbage collections. The CPU time comes from
+// the kernel's scheduler statistics. About half of it is the Go runtime waking up for timers. Health checks, clients and other
+// replicas add to this figure. So does a Prometheus: while it scrapes a replica, that runs its checks every 10 to 15 seconds, on
+// itself and on the other replicas of its region.
 func TestPerformanceIdle(t *testing.T) {
 	result.Require(t)
 	policies := result.Size(2000, 20)

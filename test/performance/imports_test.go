@@ -20,6 +20,18 @@ const (
 	resyncTarget       = 30 * time.Second
 )
 
+// TestPerformanceImports measures a replica that imports a million endpoints.
+//
+// One real agent imports the endpoints of 100 clusters in ten regions. The test serves generated records for those regions with
+// the real replication server over mTLS, on the same cores. With shared names, every cluster exports the same services. With
+// distinct names, each service exists in one cluster.
+//
+// In a full resync, all regions send a snapshot at once, and the time ends when DNS answers from all of them. Meanwhile a client
+// keeps querying imported names, more than 700 times in all. A query counts as unanswered if it gets no address within two
+// seconds.
+//
+// A replica computes the digests of what it imports. The regions compute their own digests before a restart is timed, as they
+// would on machines of their own.
 func TestPerformanceImports(t *testing.T) {
 	result.Require(t)
 	for _, name := range []string{"shared", "distinct"} {

@@ -22,6 +22,16 @@ import (
 // machinesPerService divides the machines among services.
 const machinesPerService = 100
 
+// TestPerformanceMachines measures a region with many machines.
+//
+// Simulated machines register with a region of three replicas, 100 of them for each service. Each has its own key, loopback
+// address and TLS connection, and runs the real client. All share one group token. They run in one process on the same cores as
+// the replicas, so the times for all at once include the machines' own work. That is more than half of the CPU time, and mostly
+// TLS handshakes and renewals. The CPU time at rest is measured over two minutes.
+//
+// The last three rows are measured while all those machines are registered: the median of 101 connections, and the slowest of
+// three losses of each kind. The other region has no network delay. A connection takes longer if a Raft follower keeps the
+// leases, because a follower learns of a commit after the leader.
 func TestPerformanceMachines(t *testing.T) {
 	result.Require(t)
 	count := result.Size(10_000, 200)

@@ -20,6 +20,10 @@ import (
 
 // The log is fullest just before a snapshot is complete. So this test writes until the agent takes
 // a snapshot, and compares restarts from the same data directory with and without that snapshot.
+//
+// The test writes policies and services until the agent begins a snapshot, after about 3,500 entries. It then
+// restarts the agent from copies of that data directory with and without the snapshot. The time ends when the agent lists the
+// last token, policy and service that were written.
 func TestPerformanceReplay(t *testing.T) {
 	result.Require(t)
 	a := StartAgent(t, WithEndpoints(largeEndpoints()))

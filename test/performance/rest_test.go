@@ -21,6 +21,10 @@ func threeAndOne(t *testing.T) *fleet.Fleet {
 	return f
 }
 
+// TestPerformanceRegionAtRest measures a region of three idle replicas.
+//
+// The three replicas have no services, and exchange heartbeats with each other and with a second region of one replica. They are
+// measured for one minute.
 func TestPerformanceRegionAtRest(t *testing.T) {
 	result.Require(t)
 	f := threeAndOne(t)
@@ -34,6 +38,9 @@ func TestPerformanceRegionAtRest(t *testing.T) {
 	}
 }
 
+// TestPerformanceReplicaAtRest measures a replica among three regions of one.
+//
+// It has no services. Its figures are averages of the three over two minutes, and the memory is RssAnon.
 func TestPerformanceReplicaAtRest(t *testing.T) {
 	result.Require(t)
 	regions := []string{"west", "east", "north"}

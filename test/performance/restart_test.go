@@ -32,6 +32,11 @@ func (a *Agent) restart(edited int) time.Duration {
 	return a.AwaitService(edited).Sub(began)
 }
 
+// TestPerformanceRestart measures how soon a restarted agent answers.
+//
+// The time starts when the agent's process does, and includes the election of a Raft leader. The agent is stopped or killed
+// directly after DNS has answered with an edit. The time ends when DNS has answered correctly for the first, the last and the
+// edited service.
 func TestPerformanceRestart(t *testing.T) {
 	result.Require(t)
 	const edited = 1

@@ -65,6 +65,11 @@ type federation struct {
 	regionOf map[string]string
 }
 
+// TestTenRegions tests the failover order, and prints the times of three partitions.
+//
+// It runs ten regions of one replica each, with the round-trip times of ten cities on five continents. It compares every region's
+// failover order with the true one. London starts with congested links, and must get the true order when they clear. Answers are
+// clean when DNS gives the nearest reachable region for each of three services. The times are those of the slowest region.
 func TestTenRegions(t *testing.T) {
 	f := &federation{World: world.New(t, all...), regionOf: map[string]string{}}
 	f.start()

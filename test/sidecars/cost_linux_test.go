@@ -109,6 +109,11 @@ func loadedPath(client *pod, address any, envoys ...*pod) *measuredPath {
 }
 
 // Each baseline reads HTTP as often as the sidecars beside it: the server's sidecar does so only for a policy on paths.
+//
+// A client sends HTTP/1.1 requests on eight connections to a server in another network namespace: through two transparent
+// sidecars, through two Envoys with a minimal hand-written configuration and mTLS, and directly. The paths take turns, in 21
+// rounds of 4,000 requests. Each Envoy has one worker thread. The CPU time is the median of the rounds, for both Envoys together.
+// The added latency is the difference to the same percentile of the direct requests.
 func TestPerformanceSidecarRequests(t *testing.T) {
 	result.Require(t)
 	w := newSite(t)
@@ -166,6 +171,10 @@ func (p *pod) memory(field string) float64 {
 	return kib * 1024
 }
 
+// TestPerformanceSidecarMemory compares a sidecar's memory in a large and a small cluster.
+//
+// Half of the Services that the sidecar does not call are in its own namespace. The figures are VmRSS and RssAnon
+// of Envoy. The difference is Envoy's program file, which all sidecars of a node share.
 func TestPerformanceSidecarMemory(t *testing.T) {
 	result.Require(t)
 	among := func(services int) *pod {

@@ -321,6 +321,17 @@ func (b *failoverBench) measure() []float64 {
 	return last
 }
 
+// TestPerformanceSidecarsAndGRPCFailover measures how soon the loss of a region reaches many clients.
+//
+// The catalog and the xDS server are real, and run in the test's process. 1,000 services each have an access policy, a capacity,
+// and two endpoints in each of three zones of five regions. All zones have demand. That of the clients' region is 120 % of its
+// capacity, so a sixth of its traffic goes to the nearest region. The time starts when the catalog is told that this region is
+// out. It ends when the last client has received endpoints that send that sixth to the next region. The result is the median of
+// nine losses, each of which follows a garbage collection.
+//
+// No client is real. Each simulated sidecar has an mTLS connection with a delta stream. Each simulated gRPC client has a
+// connection and a stream for each service, as gRPC does. The clients are spread over three zones, acknowledge every response,
+// and send no reports. Their endpoints are decoded and checked after the time has ended.
 func TestPerformanceSidecarsAndGRPCFailover(t *testing.T) {
 	result.Require(t)
 	clients := result.Size(1000, 20)

@@ -161,6 +161,10 @@ func heap() float64 {
 	return float64(stats.HeapAlloc)
 }
 
+// TestPerformanceSidecarsOfOneReplica measures one replica with many sidecars.
+//
+// The simulated sidecars speak delta xDS over their own mTLS connections, in the same process as the replica's xDS server. They
+// belong to 200 Services of ten pods, and each requests ten of those.
 func TestPerformanceSidecarsOfOneReplica(t *testing.T) {
 	result.Require(t)
 	count := result.Size(2000, 100)

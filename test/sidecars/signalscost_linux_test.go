@@ -21,6 +21,12 @@ func withoutSignals(config bootstrap.Document) {
 	config["stats_flush_on_admin"] = true
 }
 
+// TestPerformanceGoldenSignalsInASidecar measures what counting costs a sidecar.
+//
+// Six callers have the same configuration, except that three have a bootstrap without golden signals. They take
+// turns, in 101 rounds of 200 HTTP/1.1 requests over mTLS, one after another. The CPU time is that of the caller's Envoy alone:
+// the median of the rounds, averaged over the three. Do not compare it with that of concurrent requests. The result includes the
+// access log of "federator tap", which is off. The baseline lacks that too.
 func TestPerformanceGoldenSignalsInASidecar(t *testing.T) {
 	result.Require(t)
 	w := newSite(t)

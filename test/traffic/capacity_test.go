@@ -81,6 +81,9 @@ const (
 // TestPerformanceCapacity counts the requests that fail after the loss of a region with its replica, its servers and its clients,
 // whose users arrive in the next region. Each kind of client calls two services of its own, one with a capacity and one without,
 // and all run at the same time.
+//
+// Servers allow a burst of 20 requests, and the policy declares 8 a second. Health checks run every 500 ms, and the programs do
+// not retry. There are 196 DNS clients, which choose servers at random, and are too few to fill them evenly.
 func TestPerformanceCapacity(t *testing.T) {
 	result.Require(t)
 	f := fleet.New(t, fleet.Program(t))

@@ -57,6 +57,10 @@ type controlPlane func(*testing.B, *catalog.Catalog) (d *xdsserver.Domain, addre
 
 // BenchmarkFlip measures from a flip in the catalog until the last client has its response, over
 // mTLS. The clients run in this process, so CPU and memory include theirs, alike for all.
+//
+// There are 10,000 services with ten endpoints each, and 1,000 clients that each watch ten services. The baselines are two ways
+// to use the snapshot cache of go-control-plane: a snapshot for each locality, and one for each client whose subscriptions are
+// known in advance.
 func BenchmarkFlip(b *testing.B) {
 	b.Run("federator", func(b *testing.B) {
 		flips(b, func(b *testing.B, c *catalog.Catalog) (*xdsserver.Domain, string, func(int, int) int) {

@@ -119,7 +119,7 @@ func (p *gatewayPair) identity(t *testing.T) {
 }
 
 // closing sends more than the socket buffers hold. The download fits into the window of a tunnel, as
-// xds/DESIGN.md requires of a server that closes first.
+// docs/reference/proxies.md requires of a server that closes first.
 func (p *gatewayPair) closing(t *testing.T) {
 	const size = 30 << 20
 	sent := make(chan struct{})

@@ -32,6 +32,10 @@ const (
 const minimalName = "two minimal Envoys"
 
 // TestPerformanceGatewayTraffic compares a connection through two gateways with one through two minimal Envoys.
+//
+// A client connects to a TCP server through two gateways, and in turns through two Envoys that only forward TCP over mTLS. All
+// run on one machine, so the times contain no network delay, and the Envoys share the cores with the client and the server. Each
+// Envoy has two worker threads. A round trip is one short line of text. The throughput is that of an upload of 256 MiB.
 func TestPerformanceGatewayTraffic(t *testing.T) {
 	result.Require(t)
 	n := newNetworks(t)
@@ -133,6 +137,9 @@ func upload(t *testing.T, at netip.AddrPort, mebibytes int) {
 }
 
 // TestPerformanceGatewayMemory measures the gateways on both sides of many services.
+//
+// Each service has one port and three endpoints, which takes four lanes with the spare one. The figures are VmRSS
+// of the Envoys after one connection to each endpoint. Open connections need buffers in addition.
 func TestPerformanceGatewayMemory(t *testing.T) {
 	result.Require(t)
 	const endpoints = 3

@@ -101,6 +101,15 @@ func (r *routeBench) allAcknowledged() error {
 	return nil
 }
 
+// TestPerformanceRouteChangeForGRPC measures how soon a changed route reaches many clients.
+//
+// 5,000 services each have a route with a split and a header rule. The time starts when one route changes in
+// the catalog of an idle xDS server, which runs in the test's process.
+//
+// The gRPC clients are simulated in that process too. Each has an mTLS connection and one stream for ten services, including the
+// one that changes. They acknowledge every response, and subscribe and unsubscribe as gRPC does, but each distinct resource is
+// decoded only once. The time ends when the last client has the new routes. New weights take one response for each client, and a
+// new backend takes four in sequence, so that no call fails.
 func TestPerformanceRouteChangeForGRPC(t *testing.T) {
 	result.Require(t)
 	clients := result.Size(1000, 20)
@@ -174,6 +183,10 @@ func (e *routedEnvoy) reaches(canary string, backend int) error {
 	return nil
 }
 
+// TestPerformanceRouteChangeForEnvoy does the same for an Envoy.
+//
+// The explicit Envoy is real, and has all services. Its time ends when requests reach the new backend. It gets new weights
+// without its routes. For any other change it builds the routes of all its services again; --service limits that work.
 func TestPerformanceRouteChangeForEnvoy(t *testing.T) {
 	result.Require(t)
 	const few = 50

@@ -120,7 +120,7 @@ func TestAZoneThatHasWorkedNeedsItsOwnConfirmation(t *testing.T) {
 	}
 }
 
-// TestSimulatedRatesWithZones prints the table for three zones in test/SIMULATIONS.md.
+// TestSimulatedRatesWithZones prints the times until no DNS answer has any of the three zones of a failing region.
 func TestSimulatedRatesWithZones(t *testing.T) {
 	suite.Full.Require(t)
 	for _, perSecond := range []float64{10, 100, 1000} {

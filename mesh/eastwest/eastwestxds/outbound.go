@@ -25,7 +25,7 @@ import (
 	"github.com/federator/federator/xds/translate/envoy"
 )
 
-// This file builds the side of a gateway that opens tunnels. xds/DESIGN.md lists the values.
+// This file builds the side of a gateway that opens tunnels.
 const (
 	TunnelClusterPrefix = "tunnel_" // followed by a region
 	lanePrefix          = "lane/"   // followed by the first port

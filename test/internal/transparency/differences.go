@@ -206,7 +206,7 @@ func changedConnections() []difference {
 		{
 			on:   CrossesGateways,
 			what: "If a server closes its connection while the client is more than 16 MiB behind, the client may get a reset.",
-			why:  "The same. Envoy drops what does not fit into its [buffer](../../xds/DESIGN.md#open-connections).",
+			why:  "The same. Envoy drops what does not fit into its buffer.",
 		},
 		{
 			on:   CrossesGateways,

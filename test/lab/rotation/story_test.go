@@ -204,6 +204,10 @@ func (s *story) finish() error {
 	return errors.Join(s.until("new bundles", s.workloads.dropped), s.probed())
 }
 
+// TestEveryKeyRotatesAndNoConnectionFails rotates every level of keys in three regions.
+//
+// Certificates last 40 s. Meanwhile a leader is killed, a region is cut off and everything restarts. grpc-go, Envoy, OpenSSL and
+// the replicas open connections in all four pairings of old and new certificates.
 func TestEveryKeyRotatesAndNoConnectionFails(t *testing.T) {
 	t.Parallel()
 	s := newStory(t, func(dir string) (string, error) { return fleet.Binary(root, dir) })

@@ -25,6 +25,15 @@ const root = "../../.."
 // peersPerRegion makes 51 members of memberlist in three regions.
 const peersPerRegion = 17
 
+// TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss measures failure detection.
+//
+// It runs two federations, of which one drops packets and the other delays them. About every five minutes a region is cut off, or
+// its agents and endpoints are killed. A report is a false alarm unless the reporting or the reported region had failed at that
+// time, or had recovered less than 5 s earlier.
+//
+// The baselines are two clusters of plain memberlist with 17 members in each region, which fail with the region. Their reports
+// are not counted while a region reconnects after a partition. The simulated WAN runs in the test's process, so it stalls when
+// that process is short of CPU. A run cannot show rare false alarms, so the tests of package verdict simulate 30 days of loss.
 func TestRegionsLiveWithLossAndJitterWithoutAFalseVerdictAndSeeEveryRealLoss(t *testing.T) {
 	suite.Full.Require(t)
 	length, long, err := verdicts.Length()

@@ -14,6 +14,9 @@ import (
 
 // This file limits what a sidecar holds for a slow receiver. Envoy's defaults are 1 MiB for each side of a connection, and
 // 16 MiB for each side of a stream of HTTP/2.
+//
+// With these values, a slow download takes about 80 kB of Envoy's heap on a TCP port, up to 280 kB on an HTTP port, and up to 1
+// MiB for a stream of HTTP/2.
 const (
 	// smallBuffer does not limit the throughput on a long link, because the kernel has the data that is on its way.
 	smallBuffer = 16 << 10

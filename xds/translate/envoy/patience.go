@@ -16,6 +16,13 @@ import (
 // A cluster's connect timeout is short, so that a connection soon leaves a dead endpoint. But it includes the TLS handshake, which
 // in a burst waits in the server's accept queue for much longer. Envoy has no separate timeouts for these two. So a connection
 // that finds no quick endpoint goes on to a patient copy of the cluster.
+//
+// A connection gets only the short attempts, and is then closed, if it leads to an HTTP port, to a server without mTLS or to a
+// service with a circuit breaker, or if it comes from an explicit Envoy.
+//
+// A caller that has given up looks like one that has sent its data and closed, so the server's Envoy serves both in the order of
+// their arrival. The recovery from a flood therefore takes as long as the largest burst that the queues hold, which can be a
+// minute.
 const (
 	// patientTimeout is about how long Linux lets a program wait for a connection.
 	patientTimeout = 2 * time.Minute

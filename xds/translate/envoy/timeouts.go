@@ -14,7 +14,7 @@ import (
 	"github.com/federator/federator/catalog/policy/access"
 )
 
-// The values that replace Envoy's defaults. xds/DESIGN.md lists them with their reasons, and a
+// The values that replace Envoy's defaults. test/xds/settingstable_test.go lists them with their reasons, and a
 // test compares that list with the generated configuration.
 const (
 	// connectAttempts is how many endpoints Envoy tries for one request or connection.
