@@ -56,29 +56,6 @@ func TestEveryTestThatAPageNamesExists(t *testing.T) {
 	}
 }
 
-func TestTheRulesOfKEP1645AreThoseThatAreTested(t *testing.T) {
-	const function = "TestKEP1645"
-	var between, one []string
-	for line := range strings.Lines(section(t, page(t, "../kube/DESIGN.md"), "The rules of KEP-1645")) {
-		cells := strings.Split(line, "|")
-		if len(cells) != 5 || strings.Contains(cells[3], function) { // no row, or the first
-			continue
-		}
-		for _, quoted := range quotes.FindAllStringSubmatch(cells[2], -1) {
-			name := quoted[1]
-			if !strings.HasPrefix(name, function) {
-				name = function + "/rules/" + name
-			}
-			between = append(between, name)
-		}
-		for _, quoted := range quotes.FindAllStringSubmatch(cells[3], -1) {
-			one = append(one, function+quoted[1])
-		}
-	}
-	manual.Same(t, "rule between clusters", "../kube/DESIGN.md", subtests(t, "../test/kube/kep_test.go", function), unique(between))
-	manual.Same(t, "rule of one cluster", "../kube/DESIGN.md", slices.DeleteFunc(tests(t, "../kube/imports"), func(f string) bool { return !strings.HasPrefix(f, function) }), unique(one))
-}
-
 // unique returns the names once each, in order.
 func unique(names []string) []string {
 	slices.Sort(names)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -24,7 +23,7 @@ import (
 	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
-// The headings under "Envoy settings" in xds/DESIGN.md.
+// The headings of [expectedSettings].
 const (
 	endpointSettings = "Connections to endpoints"
 	httpSettings     = "The HTTP port"
@@ -33,8 +32,8 @@ const (
 	replicaSettings  = "The connection to the replicas"
 )
 
-// settingsWithoutEffect are the timeouts of Envoy's API that need no row in the manual, with
-// the reason. A timeout that a newer API adds fails the test until it is here or in the manual.
+// settingsWithoutEffect are the timeouts of Envoy's API that need no row in [expectedSettings], with
+// the reason. A timeout that a newer API adds fails the test until it is here or there.
 var settingsWithoutEffect = map[string]string{
 	"access_log_flush_interval":                    "access logs are not written periodically",
 	"cleanup_interval":                             "for original-destination clusters",
@@ -118,26 +117,6 @@ func children(m protoreflect.Message, f protoreflect.FieldDescriptor) (out []pro
 	return out
 }
 
-// documentedSettings reads the tables of the manual: heading, then setting, then value.
-func documentedSettings(t *testing.T) map[string]map[string]string {
-	page, err := os.ReadFile("../../xds/DESIGN.md")
-	must.OK(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## Envoy settings\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	tables := map[string]map[string]string{}
-	for _, part := range strings.Split(section, "\n### ")[1:] {
-		heading, rows, _ := strings.Cut(part, "\n")
-		tables[heading] = map[string]string{}
-		for row := range strings.Lines(rows) {
-			cells := strings.Split(row, " | ")
-			if strings.HasPrefix(row, "| `") {
-				tables[heading][strings.Trim(cells[0], "| `")] = cells[2]
-			}
-		}
-	}
-	return tables
-}
-
 // generatedResources runs an Envoy with every kind of port, and returns what it accepted.
 func generatedResources(t *testing.T) (all []proto.Message) {
 	s, listen, forward := newSidecar(t), freeAddress(t), freeAddress(t)
@@ -199,21 +178,22 @@ func headingsFor(m proto.Message) []string {
 
 func TestEnvoyGetsTheDocumentedSettings(t *testing.T) {
 	t.Parallel()
-	tables, confirmed, faults := documentedSettings(t), map[[2]string]bool{}, map[string]bool{}
+	confirmed := map[[2]string]bool{}
+	faults := map[string]bool{}
 	for _, m := range generatedResources(t) {
 		headings := headingsFor(m)
 		for _, s := range settingsOf(t, "", m) {
 			listed := headings == nil
 			for _, heading := range headings {
-				for name, want := range tables[heading] {
-					if !s.is(name) {
+				for _, row := range expectedSettings[heading] {
+					if !s.is(row.name) {
 						continue
 					}
 					listed = true
-					if s.value == want || s.value == "" && want == "default" {
-						confirmed[[2]string{heading, name}] = true
+					if s.value == row.value || s.value == "" && row.value == "default" {
+						confirmed[[2]string{heading, row.name}] = true
 					} else if s.value != "" || heading != serveSettings { // those rows apply to one of several listeners
-						faults[fmt.Sprintf("%s: %s is documented as %s, found %s", heading, s.path, want, s.value)] = true
+						faults[fmt.Sprintf("%s: %s is documented as %s, found %s", heading, s.path, row.value, s.value)] = true
 					}
 				}
 			}
@@ -228,10 +208,10 @@ func TestEnvoyGetsTheDocumentedSettings(t *testing.T) {
 	for fault := range faults {
 		t.Error(fault)
 	}
-	for heading, rows := range tables {
-		for name, want := range rows {
-			if !confirmed[[2]string{heading, name}] {
-				t.Errorf("%s: %s is documented as %s, which no resource has", heading, name, want)
+	for heading, rows := range expectedSettings {
+		for _, row := range rows {
+			if !confirmed[[2]string{heading, row.name}] {
+				t.Errorf("%s: %s is documented as %s, which no resource has", heading, row.name, row.value)
 			}
 		}
 	}
