@@ -169,7 +169,7 @@ func (g *GrantLease) apply(c *change) (any, error) {
 	var grant LeaseGrant
 	err := c.editCluster(g.Cluster, func(next *catalog.Cluster) error {
 		if g.Expect != nil && *g.Expect != next.HealthTenure {
-			return ErrConflict.withf("cluster %s is at lease tenure %d, not %d: another lease was granted meanwhile",
+			return ErrConflict.withf("cluster %s is at lease term %d, not %d: another lease was granted meanwhile",
 				g.Cluster, next.HealthTenure, *g.Expect)
 		}
 		next.HealthOwner = g.Owner
@@ -193,10 +193,11 @@ func (c *change) editCluster(name string, edit func(*catalog.Cluster) error) err
 	return nil
 }
 
-// checkTenure rejects commands from a replica that has lost the lease.
+// checkTenure rejects commands from a replica that has lost the lease. The messages of rejections are part of the state, so they
+// keep calling a tenure a term.
 func checkTenure(cluster *catalog.Cluster, tenure uint64) error {
 	if tenure != 0 && tenure < cluster.HealthTenure {
-		return ErrStale.withf("cluster %s: tenure %d is over, replica %s holds it in tenure %d",
+		return ErrStale.withf("cluster %s: term %d is over, replica %s holds it in term %d",
 			cluster.Name, tenure, cmp.Or(cluster.HealthOwner, "(none)"), cluster.HealthTenure)
 	}
 	return nil

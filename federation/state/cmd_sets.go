@@ -265,7 +265,7 @@ func (f *FoldHealth) checkVersion(c *change, cluster *catalog.Cluster) error {
 		return err
 	}
 	if limit := (cluster.HealthTenure/leaseStep + 1) * leaseStep; f.UpTo.Tenure >= limit {
-		return ErrInvalid.withf("cluster %s: health tenure %d was never granted; the last was %d",
+		return ErrInvalid.withf("cluster %s: health term %d was never granted; the last was %d",
 			f.Cluster, f.UpTo.Tenure, cluster.HealthTenure)
 	}
 	if f.UpTo.Compare(cluster.Confirmed) < 0 {

@@ -43,7 +43,7 @@ var (
 	// The service in this cluster is owned by another source.
 	ErrSourceTaken = &Error{"source-taken", "the service is owned by another source in this cluster"}
 	// A fencing tenure or health version is older than the one agreed on.
-	ErrStale = &Error{"stale", "stale tenure: another replica owns this cluster now"}
+	ErrStale = &Error{"stale", "stale term: another replica owns this cluster now"}
 	// A compare-and-set found another generation than expected.
 	ErrConflict = &Error{"conflict", "changed meanwhile; read it again and retry"}
 	// A clock is more than [MaxClockSkew] ahead.
