@@ -86,7 +86,7 @@ func pages(t *testing.T) []string {
 		"../failover/rollout/DESIGN.md", "../convert/istio/README.md", "../deploy/README.md", "../test/README.md",
 		"../locality/DESIGN.md", "../signals/DESIGN.md", "../convert/README.md", "../test/release/README.md",
 		"../test/performance/README.md", "../test/SIMULATIONS.md", "../test/conformance/README.md", "../test/lab/README.md", "../test/release/RECORD.md",
-		"../test/clusters/README.md")
+		"../test/clusters/README.md", "../test/consul/README.md", "../test/kind/README.md", "../test/stored/README.md")
 }
 
 var (
@@ -125,12 +125,13 @@ func TestTheContentsListEveryPage(t *testing.T) {
 	}
 }
 
-// The budgets of the manual, in words as wc -w counts them, which includes the bars of tables. Lower a budget when the
-// manual shrinks, and make room for a new text by removing another.
+// The budgets of the manual and of the design notes, in words as wc -w counts them, which includes the bars of tables. Lower a
+// budget when the manual shrinks, and make room for a new text by removing another.
 const (
 	pageBudget   = 1200
 	tasksBudget  = 49_000
 	manualBudget = 110_000
+	noteBudget   = 1700
 )
 
 func TestThePagesOfTasksStayShort(t *testing.T) {
@@ -158,8 +159,27 @@ func TestTheManualStaysShort(t *testing.T) {
 		}
 	}
 	if total > manualBudget {
-		t.Errorf("the manual has %d words, over %d: state each fact once, and move what only explains the design into a DESIGN.md",
+		t.Errorf("the manual has %d words, over %d: state each fact once, and move reasons and exact timings beside their code",
 			total, manualBudget)
+	}
+}
+
+// measuredTable matches a table of results that a command rewrites.
+var measuredTable = regexp.MustCompile(`(?s)<!-- (bench-report:|the table of the failure lab begins).*?(<!-- end -->|ends -->)`)
+
+// The notes are the pages beside the code. That of the measurements is a list of results, and so gets twice the words.
+func TestTheNotesStayShort(t *testing.T) {
+	for _, path := range pages(t) {
+		if filepath.IsLocal(path) || filepath.Dir(path) == ".." {
+			continue
+		}
+		budget := noteBudget
+		if path == "../test/performance/README.md" {
+			budget *= 2
+		}
+		if words := len(strings.Fields(measuredTable.ReplaceAllString(page(t, path), ""))); words > budget {
+			t.Errorf("%s has %d words, over %d: move a reason that concerns one function beside it", path, words, budget)
+		}
 	}
 }
 

@@ -36,6 +36,20 @@ type ReplicaInfo struct {
 const Format = 1
 
 // Dir is the path of a data directory.
+//
+// It has these entries:
+//
+//   - replica.json: the replica's name and locality, and the replicas that it knew when it joined.
+//   - disk-id: a random ID, which forms the Raft server ID together with that name.
+//   - identity: the replica's key, certificate and sealing key, the trust list, the rotation state, and the sealed secrets.
+//   - raft: the region's Raft log and the last two snapshots. The remains of a lost log are kept in raft.lost-*.
+//   - imports.db: the last known state of every region. Like the certificate, it is created again if it is missing.
+//   - homes.json, interfaces.json: which advertised addresses belong or belonged to this machine, and to which interface.
+//   - foundation: the federation's identity, which a replica in Kubernetes needs to start without a leader.
+//   - founding.json: exists until the first start of a new or restored region.
+//   - restoring: exists while a restore runs. If it remains, run the restore again.
+//   - left: keeps a replica that has removed itself from starting again.
+//   - federator.sock, lock: the socket for local commands, and the process ID of the running agent.
 type Dir string
 
 // Path returns the path of a file or directory in the data directory.

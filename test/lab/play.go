@@ -209,6 +209,8 @@ type growthWatch struct {
 	stop   func() []checker.Report
 }
 
+// watchGrowth starts the growth checker. Its totals leave room for connections, which an agent keeps for five minutes after their
+// use.
 func (w *World) watchGrowth() *growthWatch {
 	w.Helper()
 	g := checker.NewGrowth(checker.GrowthOptions{Targets: w.Targets(""), Bounds: checker.GrowthBounds{Goroutines: maxConnections * perConnection, Bytes: maxBytes}})
