@@ -2,9 +2,9 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// ResolutionPolicy says how one service of its namespace is resolved, in every
-// region of the federation. Of several about one service, of whichever clusters, the
-// oldest counts; an operator's policy for the service comes before all of them.
+// ResolutionPolicy says how one service of its namespace is resolved, in every region of the federation. If several clusters have
+// one for the service, the oldest takes effect, until you edit another cluster's copy. An operator's policy for the service comes
+// before all of them.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -48,9 +48,8 @@ type Labels []Label
 // +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(/[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)?$`
 type Place string
 
-// ResolutionPolicySpec is what a ResolutionPolicy says; docs/reference/failover.md explains
-// the fields. What is left out is as federator has it built in: fields of the
-// federation's default policy are not added.
+// ResolutionPolicySpec is what a ResolutionPolicy says; docs/reference/failover.md explains the fields. A field that is left out
+// comes from the federation's default policy, unless inherit is false.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.failoverRegions) || self.failoverRegions.size() == 0 || !has(self.regionOrder) || self.regionOrder.all(r, r in self.failoverRegions)",message="regionOrder: expected only regions that failoverRegions lets serve"
 type ResolutionPolicySpec struct {
@@ -299,12 +298,11 @@ type ResolutionPolicyStatus struct {
 
 // The types of the conditions of a ResolutionPolicy.
 const (
-	// PolicyReady: the policy is in force, in every region.
+	// PolicyReady means that the policy is in effect in every region.
 	PolicyReady = "Ready"
-	// PolicyConflict: another policy for the service counts.
+	// PolicyConflict means that another policy for the service is in effect.
 	PolicyConflict = "Conflict"
-	// PolicyRefused: the federation's export rules do not let this cluster speak for
-	// the service.
+	// PolicyRefused means that the federation's export rules do not let this cluster configure the service.
 	PolicyRefused = "Refused"
 )
 

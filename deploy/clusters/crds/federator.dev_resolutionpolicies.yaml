@@ -39,9 +39,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          ResolutionPolicy says how one service of its namespace is resolved, in every
-          region of the federation. Of several about one service, of whichever clusters, the
-          oldest counts; an operator's policy for the service comes before all of them.
+          ResolutionPolicy says how one service of its namespace is resolved, in every region of the federation. If several clusters have
+          one for the service, the oldest takes effect, until you edit another cluster's copy. An operator's policy for the service comes
+          before all of them.
         properties:
           apiVersion:
             description: |-
