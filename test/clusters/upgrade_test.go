@@ -50,26 +50,26 @@ type upgrade struct {
 
 const bothClusters = " --context us-west --context eu-central"
 
-// The numbers are those of the steps of "Upgrade from 0.8.0" in CHANGELOG.md.
+// The steps are those of docs/install/upgrade.md. The defaults need none of the changelog's.
 func TestUpgradeFromTheLatestReleaseFailsNoCall(t *testing.T) {
 	u := openUpgrade(t)
 	u.startPlainClients()
 	u.startSidecars()
-	u.step("step 1, the check before the upgrade", func() { u.succeeds("nothing was found", "check --upgrade"+bothClusters) })
-	u.step("step 2, the old backups", func() { u.backUp(u.old, "old") })
-	u.step("step 3, the new command line", func() {
+	u.step("the check before the upgrade", func() { u.succeeds("nothing was found", "check --upgrade"+bothClusters) })
+	u.step("the old backups", func() { u.backUp(u.old, "old") })
+	u.step("the new command line", func() {
 		u.succeeds("ramp: 1s", "get policies,exportrules,schedules -o yaml --context us-west")
 		u.awaitProblems()
 		u.evacuateWeb()
 	})
 	for _, c := range u.clusters {
-		u.step("step 4 in "+c.name, func() {
+		u.step("the replicas of "+c.name, func() {
 			u.succeeds("runs as region", "install --context "+c.context+" --image "+currentImage)
 			u.awaitForm(c, "web", "Full")
 			u.evacuateWeb()
 		})
 	}
-	u.step("step 5, the sidecars", func() {
+	u.step("the sidecars", func() {
 		u.awaitProblems("sidecar-old")
 		u.startSidecarClient("new-sidecar") // both clients call both servers
 		u.kubectl(u.central, "rollout", "restart", "deployment", "-n", meshedNamespace)
@@ -78,7 +78,7 @@ func TestUpgradeFromTheLatestReleaseFailsNoCall(t *testing.T) {
 	u.clients["old-sidecar"].stop()
 	delete(u.clients, "old-sidecar")
 	u.kubectl(u.west, "delete", "pod", "old-sidecar", "-n", meshedNamespace)
-	u.step("step 6, the check", func() {
+	u.step("the check", func() {
 		u.awaitProblems()
 		u.backUp(u.shop, "new")
 		u.expectStrictMTLS()
