@@ -28,8 +28,12 @@ func headlines(performanceText, labText string) (text, svg string, err error) {
 	performance := &page{path: performancePath, text: performanceText}
 	lab := &page{path: labPath, text: labText}
 	method := performance.parts(performance.text, `, (\d+ cores) of .*, median of ([5-9]|\d\d+) runs\.`)
-	text = fmt.Sprintf("![%s](%s)\n\n- %s\n- %s\n- %s\n- %s\n\nThe first three are rounded medians of %s runs on %s.\n",
-		chartTitle, chartPath, darkRegion(performance), overload(performance), costAtRest(performance), lostWrites(lab), method[1], method[0])
+	items := []string{
+		darkRegion(performance), darkRegionOfPods(performance), overload(performance), costAtRest(performance),
+		deadNode(performance), lostWrites(lab),
+	}
+	text = fmt.Sprintf("![%s](%s)\n\n- %s\n\nThe first four are rounded medians of %s runs on %s.\n",
+		chartTitle, chartPath, strings.Join(items, "\n- "), method[1], method[0])
 	svg = chart(performance)
 	return text, svg, errors.Join(performance.err, lab.err)
 }
@@ -66,6 +70,23 @@ func darkRegion(p *page) string {
 	return fmt.Sprintf("After a region goes dark, a DNS client's calls [succeed again in %s]%s. Consul 1.7.3, which is from 2020, needs %s when tuned, "+
 		"and %s with its defaults.",
 		median(p, recoveryRow, ownColumn), consulLink, median(p, recoveryRow, tunedColumn), median(p, recoveryRow, consulColumn))
+}
+
+// darkRegionOfPods also quotes the calls through gateways, which the node daemon cannot save.
+func darkRegionOfPods(p *page) string {
+	const calls, kept = "^20 new connections a second", "^a kept connection without a timeout"
+	const daemon = "with [the node daemon](installation.md#the-node-daemon)"
+	return fmt.Sprintf("A pod that calls such a region 20 times a second through kube-proxy [loses %s calls](%s#pods-in-a-dark-region), "+
+		"and %s with the node daemon, which also frees a hanging connection in %s. Between separate networks, %s fail even then.",
+		median(p, calls, "one network"), performancePath, median(p, calls, daemon), median(p, kept, daemon),
+		median(p, calls, "with the daemon"))
+}
+
+func deadNode(p *page) string {
+	text := strings.Join(strings.Fields(p.text), " ")
+	times := p.parts(text, `kube-proxy failed for ([\d.]+ s) \(.*?without federator's probes for ([\d.]+ s) \(`)
+	return fmt.Sprintf("After [a Kubernetes node dies](%s#dead-nodes), calls fail for %s, and for %s without federator's probes.",
+		performancePath, times[0], times[1])
 }
 
 // overload quotes the DNS clients that keep their answers, which is what most programs do, and the worse result.

@@ -43,6 +43,14 @@ const performanceExample = `All rows: commit 0123abcd, 8 cores of Some(R) CPU, m
 | A region is killed: failed calls | 4 (every run) | 5 (every run) | 6 (every run) |
 | A region goes dark: calls succeed again after | 5 s (4 s to 6 s) | 500 ms (400 ms to 600 ms) | 10 s (8 s to 12 s) |
 | A region goes dark: failed calls | 10 (every run) | 11 (10 to 12) | 1,285 (900 to 1,400) |
+
+| caller | one network | with [the node daemon](installation.md#the-node-daemon) | through gateways | with the daemon |
+|---|---|---|---|---|
+| 20 new connections a second | 29 (27 to 30) | 1 (every run) | 34 (33 to 38) | 36 (31 to 40) |
+| a kept connection without a timeout, in Go | hangs | 1.7 s (1.5 to 1.7) | hangs | 4.3 s (3.2 to 6.0) |
+
+Calls through kube-proxy failed for 3.2 s (2.5 to 3.2 s), and without
+federator's probes for 22 s (21 to 22 s).
 `
 
 const labExample = `| scenario | writes acknowledged, lost | other |
@@ -62,6 +70,9 @@ func TestEachFigureComesFromItsRowAndColumn(t *testing.T) {
 		"needs 5 s when tuned, and 10 s with its defaults",
 		"0 % of Envoy's requests fail, and 4.7 % of those of DNS clients whose demand is declared. Without a declared capacity, 11 % and 14 % do",
 		"use 240 millicores together, and 45 MiB of private memory each. Consul uses 100 and 20 MiB",
+		"[loses 29 calls]",
+		"and 1 with the node daemon, which also frees a hanging connection in 1.7 s. Between separate networks, 36 fail",
+		"calls fail for 3.2 s, and for 22 s without",
 		"In [2 scenarios]",
 		"3 acknowledged writes were lost",
 	} {
