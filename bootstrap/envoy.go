@@ -133,6 +133,18 @@ func internalListenerExtension() Document {
 	}}
 }
 
+// inlineHeaders gives a fixed place to headers that Envoy looks for in every request or response. To find any other, Envoy
+// first builds an index of all headers of the message, so one missing name undoes the saving.
+//
+// Envoy joins the values of a repeated inline header with commas.
+func inlineHeaders(bootstrap Document, kind string, names ...string) {
+	headers, _ := bootstrap["inline_headers"].([]Document)
+	for _, name := range names {
+		headers = append(headers, Document{"inline_header_name": name, "inline_header_type": kind})
+	}
+	bootstrap["inline_headers"] = headers
+}
+
 // envoyRuntime makes a draining filter chain close each connection at its next read or write.
 // By default the probability of that rises slowly over the drain time, which is ten minutes
 // for an Envoy that was started without [envoyprocess.Flags].

@@ -70,25 +70,9 @@ func (b *Config) Ingress(node ingress.Node, adminSocket string, metricsFrom ...n
 		"bootstrap_extensions":  []Document{internalListenerExtension()},
 		"layered_runtime":       envoyRuntime(),
 		"deferred_stat_options": Document{"enable_deferred_creation_stats": true},
-		"inline_headers":        inlineHeaders(),
 	}, `http\..*`+ir.ProcessorInfix+`.*`+ir.FailedOpenSuffix)
+	inlineHeaders(bootstrap, "REQUEST_HEADER", ingressxds.InternalHeaders()...)
 	return b.reportAccepts(bootstrap, `port-[0-9]+`)
-}
-
-// inlineHeaders gives a fixed place to the headers that Envoy looks for in every request or response. To find any other, Envoy
-// first builds an index of all headers of the message, so one missing name undoes the saving.
-//
-// Envoy joins the values of a repeated inline header with commas.
-func inlineHeaders() (headers []Document) {
-	add := func(kind string, names ...string) {
-		for _, name := range names {
-			headers = append(headers, Document{"inline_header_name": name, "inline_header_type": kind})
-		}
-	}
-	add("REQUEST_HEADER", ingressxds.InternalHeaders()...)
-	// The router looks for an ORCA load report in the last two.
-	add("RESPONSE_HEADER", ir.CauseHeader, "endpoint-load-metrics", "endpoint-load-metrics-bin")
-	return headers
 }
 
 // replicaCheck finds a replica that is frozen or cut off within a second. Without it, Envoy learns of that only from

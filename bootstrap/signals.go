@@ -26,8 +26,10 @@ const signalsEviction = 12 * ir.SignalsInterval
 func (b *Config) withSignals(bootstrap Document, more ...string) Document {
 	metadata := bootstrap["node"].(Document)["metadata"].(Document)
 	metadata[ir.SignalsMetadataKey] = true
-	metadata[ir.RetriedNoBytesMetadataKey] = true
+	metadata[ir.NewChainsMetadataKey] = true
 	metadata[ir.BootstrapMetadataKey] = ir.BootstrapVersion
+	// The router looks for an ORCA load report in the last two.
+	inlineHeaders(bootstrap, "RESPONSE_HEADER", ir.CauseHeader, "endpoint-load-metrics", "endpoint-load-metrics-bin")
 	bootstrap["stats_flush_interval"], bootstrap["stats_eviction_interval"] = seconds(ir.SignalsInterval), seconds(signalsEviction)
 	bootstrap["stats_config"] = Document{"histogram_bucket_settings": []Document{
 		latencyBuckets(ir.AnsweredRequests, time.Microsecond),

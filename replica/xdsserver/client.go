@@ -142,7 +142,7 @@ func (c *client) readNode(node *corev3.Node) error {
 	c.node, c.userAgent = brief.Clip(node.GetId(), 128, ""), brief.Clip(strings.TrimSpace(node.GetUserAgentName()+" "+version), 80, "")
 	c.declaredLocality = catalog.Locality{Region: brief.Clip(node.GetLocality().GetRegion(), 64, ""), Zone: brief.Clip(node.GetLocality().GetZone(), 64, "")}
 	c.Signals = node.GetMetadata().GetFields()[ir.SignalsMetadataKey].GetBoolValue()
-	c.RetriedNoBytes = node.GetMetadata().GetFields()[ir.RetriedNoBytesMetadataKey].GetBoolValue()
+	c.NewChains = node.GetMetadata().GetFields()[ir.NewChainsMetadataKey].GetBoolValue()
 	metadata := node.GetMetadata().GetFields()
 	maps.Copy(metadata, metadata[ir.PodGatewayKey].GetStructValue().GetFields())
 	role, translator, err := c.chooseRole(node)

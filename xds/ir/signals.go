@@ -16,9 +16,9 @@ import (
 // SignalsMetadataKey is true in the metadata of a node whose bootstrap sends golden signals to the replicas.
 const SignalsMetadataKey = "federator.signals"
 
-// RetriedNoBytesMetadataKey is true in the metadata of a node that gets the [RetriedNoBytesReasons]. The bootstraps of release 0.8.0
-// lack it. Their TCP filter chains must stay as they are, because Envoy closes the connections of a chain that changes.
-const RetriedNoBytesMetadataKey = "federator.retried-silence"
+// NewChainsMetadataKey is true in the metadata of a node that gets the filter chains of this release. The bootstraps of release 0.8.0
+// lack it. Their chains must stay as they are, because Envoy closes the connections of a chain that changes.
+const NewChainsMetadataKey = "federator.new-chains"
 
 // SignalsInterval is how often an Envoy sends them.
 const SignalsInterval = signals.ReportInterval

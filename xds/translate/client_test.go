@@ -135,7 +135,7 @@ func (c *goldenCase) node(t *testing.T, kind string, printed bootstrap.Document)
 		delete(node.GetMetadata().GetFields(), ir.SignalsMetadataKey)
 	}
 	if c.released {
-		delete(node.GetMetadata().GetFields(), ir.RetriedNoBytesMetadataKey)
+		delete(node.GetMetadata().GetFields(), ir.NewChainsMetadataKey)
 	}
 	return node
 }

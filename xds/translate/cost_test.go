@@ -8,6 +8,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	earlyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
 	"github.com/google/go-cmp/cmp"
@@ -27,6 +28,8 @@ type requestCost struct {
 	HeaderOperations int
 	// Routes are those of the virtual host in the first table, which Envoy tests in order.
 	Routes int
+	// UpstreamFilters are those that run for each attempt of a request that is not idempotent.
+	UpstreamFilters string
 }
 
 // Each item costs between 0.1 % and 4 % of a request; test/performance/README.md has the figures. Before you raise a number, look
@@ -42,6 +45,7 @@ func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 			name: "a gateway", input: "ingress-telemetry", kind: ingressGateway, statPrefix: "port-80", objects: gatewayWithHosts(1),
 			want: requestCost{
 				Filters:         "read_cause router",
+				UpstreamFilters: "codec",
 				DisabledFilters: 26, AccessLogs: 8, FormatFields: 26, HeaderOperations: 6, Routes: 4,
 			},
 		},
@@ -50,12 +54,17 @@ func TestAPlainRequestPaysForNoMoreThanThis(t *testing.T) {
 			objects: gatewayWithHosts(50),
 			want: requestCost{
 				Filters:         "table_by_host table_by_host_again read_cause router",
+				UpstreamFilters: "repeat_once codec",
 				DisabledFilters: 24, AccessLogs: 8, FormatFields: 26, HeaderOperations: 6, Routes: 4,
 			},
 		},
 		{
 			name: "the caller's sidecar", input: "sidecar-calls", kind: transparentSidecar, statPrefix: "outbound",
-			want: requestCost{Filters: "read_cause router", DisabledFilters: 5, AccessLogs: 4, FormatFields: 8, Routes: 2},
+			want: requestCost{
+				Filters:         "read_cause router",
+				UpstreamFilters: "codec",
+				DisabledFilters: 5, AccessLogs: 4, FormatFields: 8, Routes: 2,
+			},
 		},
 		{
 			name: "the server's sidecar", input: "sidecar-policies", kind: transparentSidecar, statPrefix: "server",
@@ -125,15 +134,18 @@ func costOf(t *testing.T, m *hcmv3.HttpConnectionManager, routes *routev3.RouteC
 	host := routes.GetVirtualHosts()[slices.IndexFunc(routes.GetVirtualHosts(), hasRoutes)]
 	route := host.GetRoutes()[len(host.GetRoutes())-1]
 	cost := requestCost{Routes: len(host.GetRoutes()), AccessLogs: len(m.GetAccessLog())}
-	var running []string
-	for _, filter := range m.GetHttpFilters() {
-		if runs(filter, routes, host, route) {
-			running = append(running, filter.GetName())
-		} else {
-			cost.DisabledFilters++
+	running := func(filters []*hcmv3.HttpFilter) (names []string) {
+		for _, filter := range filters {
+			if runs(filter, routes, host, route) {
+				names = append(names, filter.GetName())
+			}
 		}
+		return names
 	}
-	cost.Filters = strings.Join(running, " ")
+	filters := running(m.GetHttpFilters())
+	cost.Filters = strings.Join(filters, " ")
+	cost.DisabledFilters = len(m.GetHttpFilters()) - len(filters)
+	cost.UpstreamFilters = strings.Join(running(upstreamFilters(t, m)), " ")
 	for _, log := range m.GetAccessLog() {
 		// Only the logs of successful requests have this limit for the status.
 		if strings.Contains(string(asJSON(t, log)), `"op":"LE","value":{"default_value":399}`) {
@@ -150,6 +162,12 @@ func costOf(t *testing.T, m *hcmv3.HttpConnectionManager, routes *routev3.RouteC
 		cost.HeaderOperations += len(level.GetResponseHeadersToAdd()) + len(level.GetResponseHeadersToRemove())
 	}
 	return cost
+}
+
+func upstreamFilters(t *testing.T, m *hcmv3.HttpConnectionManager) []*hcmv3.HttpFilter {
+	router := &routerv3.Router{}
+	must.OK(t, m.GetHttpFilters()[len(m.GetHttpFilters())-1].GetTypedConfig().UnmarshalTo(router))
+	return router.GetUpstreamHttpFilters()
 }
 
 // headerChanger is a route configuration, a virtual host or a route.

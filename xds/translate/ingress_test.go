@@ -43,7 +43,7 @@ func (c *goldenCase) translateForIngress(t *testing.T) result {
 	identity, _ := catalog.SPIFFEID(xdsserver.TrustDomain, "shop/"+ingress.Account("edge"))
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals
-	client.RetriedNoBytes = !c.released
+	client.NewChains = !c.released
 	translator := ingressxds.New(follower.Store, traffic.Name{Namespace: "shop", Name: "edge"}, node)
 	translator.Planner(client).Build(view, &translate.Memo{})
 	build := func(k translate.Kind, names ...string) (out []*translate.Resource) {

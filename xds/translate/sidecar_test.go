@@ -47,7 +47,7 @@ func (c *goldenCase) buildSidecar(t *testing.T, view *ir.View, translator *sidec
 	identity, _ := catalog.SPIFFEID(xdsserver.TrustDomain, c.Identity)
 	client := translate.Client{Zone: "clusterset.local", Identity: identity, Place: catalog.Locality{Region: xdsserver.Region, Zone: c.Zone}}
 	client.Signals = c.Signals
-	client.RetriedNoBytes = !c.released
+	client.NewChains = !c.released
 	build := func(k translate.Kind, names []string) (out []*translate.Resource) {
 		byName := map[string]*translate.Resource{}
 		for _, name := range names {

@@ -35,8 +35,8 @@ type Client struct {
 	// Signals is true if the bootstrap sends golden signals, as those do that federator prints for callers. Other Envoys, such
 	// as one with a hand-written bootstrap, must not record any.
 	Signals bool
-	// RetriedNoBytes is true if the node has [ir.RetriedNoBytesMetadataKey].
-	RetriedNoBytes bool
+	// NewChains is true if the node has [ir.NewChainsMetadataKey].
+	NewChains bool
 }
 
 // AsServer returns the client as a server.

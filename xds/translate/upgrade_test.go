@@ -38,6 +38,23 @@ func TestAnUpgradeOfTheReplicasClosesNoTCPConnection(t *testing.T) {
 	}
 }
 
+// A chain that reads HTTP also closes its WebSockets and streams when it changes, which is too high a price for a faster filter.
+func TestOnlyNewBootstrapsGetTheFasterRepeatFilter(t *testing.T) {
+	const ofLastRelease = "7cfc80482190"
+	for _, c := range readCases(t) {
+		if c.name != "sidecar-calls" {
+			continue
+		}
+		for _, released := range []bool{true, false} {
+			c.released = released
+			filter := upstreamFilters(t, c.play(t, transparentSidecar).httpManager(t, "outbound"))[0]
+			if found := digest(t, filter); (found == ofLastRelease) != released {
+				t.Errorf("the filter has the digest %s; the bootstrap is that of the last release: %t", found, released)
+			}
+		}
+	}
+}
+
 // lastingPartsOfAllCases returns the parts for the bootstraps of the last release, or for those of this build.
 func lastingPartsOfAllCases(t *testing.T, released bool) (parts []string) {
 	for _, c := range readCases(t) {

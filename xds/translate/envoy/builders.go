@@ -17,15 +17,15 @@ import (
 // instance is an Envoy during one build. It is made of the builder's fields and the view.
 type instance struct {
 	ir.Workload
-	view           *ir.View
-	proxy          *Proxy
-	zone, region   string
-	signals        bool
-	retriedNoBytes bool
+	view         *ir.View
+	proxy        *Proxy
+	zone, region string
+	signals      bool
+	newChains    bool
 }
 
 func (a *instance) observer() Observer {
-	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, RetriedNoBytes: a.retriedNoBytes}
+	return Observer{Identity: a.Identity, Region: a.region, Signals: a.signals, NewChains: a.newChains}
 }
 
 func revisionOf(s *ir.Service) uint64 { return s.Revision }
@@ -151,11 +151,11 @@ func (b routesBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Resourc
 
 // listenersBuilder builds all listeners.
 type listenersBuilder struct {
-	ports          translate.Frozen[Proxy]
-	zone, region   string
-	server         ir.Workload
-	signals        bool
-	retriedNoBytes bool
+	ports        translate.Frozen[Proxy]
+	zone, region string
+	server       ir.Workload
+	signals      bool
+	newChains    bool
 }
 
 func (b listenersBuilder) Topics() []ir.Topic {
@@ -165,13 +165,13 @@ func (b listenersBuilder) Topics() []ir.Topic {
 
 func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) (out []*translate.Resource) {
 	a := &instance{
-		Workload:       b.server,
-		view:           v,
-		proxy:          new(b.ports.Value()),
-		zone:           b.zone,
-		region:         b.region,
-		signals:        b.signals,
-		retriedNoBytes: b.retriedNoBytes,
+		Workload:  b.server,
+		view:      v,
+		proxy:     new(b.ports.Value()),
+		zone:      b.zone,
+		region:    b.region,
+		signals:   b.signals,
+		newChains: b.newChains,
 	}
 	if a.proxy.Listen.IsValid() {
 		out = append(out, a.httpListener())

@@ -91,7 +91,7 @@ func (a Observer) ClientHTTPManager(routes string) *hcmv3.HttpConnectionManager 
 	m := transparentHTTPManager(HTTPName)
 	m.RouteSpecifier = translate.RoutesByName(routes)
 	m.HttpFilters = append(envoyClientFilters(), retryResets(), readCause())
-	m.HttpFilters = append(m.HttpFilters, clientRouter(a.Region)...)
+	m.HttpFilters = append(m.HttpFilters, a.clientRouter()...)
 	m.StripTrailingHostDot = true
 	m.GenerateRequestId = wrapperspb.Bool(IsObserved(routes)) // it joins the access logs of client and server
 	return m

@@ -3,6 +3,7 @@ package envoy
 import (
 	_ "embed"
 	"fmt"
+	"net/http"
 	"strings"
 
 	expr "cel.dev/expr"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/xdsmatch"
@@ -31,6 +33,9 @@ import (
 // That filter knows that an earlier attempt was sent because the count of sent bytes has grown. Envoy forgets the endpoints of
 // earlier attempts, so a script keeps the region in the request's metadata. A first attempt in the caller's own region skips
 // the script, which assumes that region if it has kept none.
+//
+// That attempt cannot skip the filter itself. Only an upstream filter can note that a first attempt has left the region, and of
+// the inputs of Envoy's matchers only CEL can read the chosen endpoint. Envoy has no stable upstream filter that could do either.
 
 const (
 	repeatOnceFilter = "repeat_once"
@@ -43,10 +48,10 @@ const (
 //go:embed repeatonce.lua
 var repeatOnceScript string
 
-// repeatOnce returns that filter for a caller in a region.
-func repeatOnce(region string) *hcmv3.HttpFilter {
+// repeatOnce returns that filter for a caller.
+func (a Observer) repeatOnce() *hcmv3.HttpFilter {
 	values := "%UPSTREAM_HEADER_BYTES_SENT%,%UPSTREAM_WIRE_BYTES_RECEIVED%,%CEL(upstream.locality.region)%," +
-		formatLiteral(region) + "," + addressField + "," + endpointField
+		formatLiteral(a.Region) + "," + addressField + "," + endpointField
 	tell := &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{RequestMutations: appendHeader(attemptHeader, values)}}
 	script := &luav3.Lua{
 		DefaultSourceCode: translate.InlineText(repeatOnceScript),
@@ -56,12 +61,22 @@ func repeatOnce(region string) *hcmv3.HttpFilter {
 		{Name: "attempt", TypedConfig: translate.Pack(tell)},
 		{Name: "script", TypedConfig: translate.Pack(script)},
 	}}}
-	condition := &xdsmatcherv3.CelMatcher{ExprMatch: &xdstypev3.CelExpression{CelExprParsed: &expr.ParsedExpr{Expr: needsScript(region)}}}
+	condition := &xdsmatcherv3.CelMatcher{ExprMatch: &xdstypev3.CelExpression{CelExprParsed: &expr.ParsedExpr{Expr: a.needsScript()}}}
 	isNeeded := xdsmatch.Custom("request", &xdsmatcherv3.HttpAttributesCelMatchInput{}, "cel", condition)
-	return translate.HTTPFilter(repeatOnceFilter, &matchingv3.ExtensionWithMatcher{
-		ExtensionConfig: translate.Extension(repeatOnceFilter, &compositev3.Composite{}),
-		XdsMatcher:      xdsmatch.When(isNeeded, xdsmatch.Action("run", run)),
-	})
+	if !a.NewChains {
+		return translate.HTTPFilter(repeatOnceFilter, &matchingv3.ExtensionWithMatcher{
+			ExtensionConfig: translate.Extension(repeatOnceFilter, &compositev3.Composite{}),
+			XdsMatcher:      xdsmatch.When(isNeeded, xdsmatch.Action("run", run)),
+		})
+	}
+	// CEL is two thirds of the filter's cost. A POST, which includes every gRPC call, is spared it.
+	isNeeded = xdsmatch.Both(xdsmatch.Not(headerPredicate(":method", xdsmatch.Exact(http.MethodPost))), isNeeded)
+	return translate.HTTPFilter(repeatOnceFilter, &compositev3.Composite{Matcher: xdsmatch.When(isNeeded, xdsmatch.Action("run", run))})
+}
+
+// disableRepeatOnce turns that filter off for a route.
+func disableRepeatOnce(route *routev3.Route) {
+	translate.ConfigureFilter(&route.TypedPerFilterConfig, repeatOnceFilter, &routev3.FilterConfig{Disabled: true})
 }
 
 // needsScript returns the syntax tree of this expression, because Envoy's matchers do not parse CEL:
@@ -70,7 +85,9 @@ func repeatOnce(region string) *hcmv3.HttpFilter {
 //
 // Other methods are retried only if no server has received them. That includes a stream that a server has refused, although
 // its bytes were sent.
-func needsScript(region string) *expr.Expr {
+//
+// Envoy builds the lists anew for each attempt. So new chains first rule out the usual case, with conditions that need none.
+func (a Observer) needsScript() *expr.Expr {
 	call := func(function string, args ...*expr.Expr) *expr.Expr {
 		return &expr.Expr{ExprKind: &expr.Expr_CallExpr{CallExpr: &expr.Expr_Call{Function: function, Args: args}}}
 	}
@@ -81,18 +98,24 @@ func needsScript(region string) *expr.Expr {
 		}
 		return e
 	}
-	isOneOf := func(value *expr.Expr, texts ...string) *expr.Expr {
-		list := &expr.Expr_CreateList{}
-		for _, text := range texts {
-			constant := &expr.Constant{ConstantKind: &expr.Constant_StringValue{StringValue: text}}
-			list.Elements = append(list.Elements, &expr.Expr{ExprKind: &expr.Expr_ConstExpr{ConstExpr: constant}})
-		}
-		return call("@in", value, &expr.Expr{ExprKind: &expr.Expr_ListExpr{ListExpr: list}})
+	constant := func(c *expr.Constant) *expr.Expr { return &expr.Expr{ExprKind: &expr.Expr_ConstExpr{ConstExpr: c}} }
+	text := func(s string) *expr.Expr {
+		return constant(&expr.Constant{ConstantKind: &expr.Constant_StringValue{StringValue: s}})
 	}
-	one := &expr.Expr{ExprKind: &expr.Expr_ConstExpr{ConstExpr: &expr.Constant{ConstantKind: &expr.Constant_Uint64Value{Uint64Value: 1}}}}
+	isOneOf := func(value *expr.Expr, texts ...string) *expr.Expr {
+		return call("@in", value, &expr.Expr{ExprKind: &expr.Expr_ListExpr{ListExpr: &expr.Expr_CreateList{Elements: lists.Map(texts, text)}}})
+	}
+	one := constant(&expr.Constant{ConstantKind: &expr.Constant_Uint64Value{Uint64Value: 1}})
+	region := attribute("upstream", "locality", "region")
 	isRetry := call("_>_", attribute("upstream", "request_attempt_count"), one)
-	isFar := call("!_", isOneOf(attribute("upstream", "locality", "region"), region, ""))
-	return call("_&&_", call("_||_", isRetry, isFar), isOneOf(attribute("request", "method"), idempotentMethods()...))
+	isFar := call("!_", isOneOf(region, a.Region, ""))
+	hasMethod := isOneOf(attribute("request", "method"), idempotentMethods()...)
+	if !a.NewChains {
+		return call("_&&_", call("_||_", isRetry, isFar), hasMethod)
+	}
+	no := constant(&expr.Constant{ConstantKind: &expr.Constant_BoolValue{}})
+	ifFirst := call("_?_:_", call("_==_", region, text(a.Region)), no, call("_&&_", isFar, hasMethod))
+	return call("_?_:_", isRetry, hasMethod, ifFirst)
 }
 
 // tryEachPriorityTwice changes the policy of [RetryUnsent], so that the next attempt after a reset can stay in its region.

@@ -64,7 +64,8 @@ func DisableRetryResets(route *routev3.Route) {
 	translate.ConfigureFilter(&route.TypedPerFilterConfig, retryResetsFilter, &routev3.FilterConfig{Disabled: true})
 }
 
-// SplitByMethod replaces a last route that matches all requests by two that do without [retryResets].
+// SplitByMethod replaces a last route that matches all requests by two that do without [retryResets]. The second also
+// does without [Observer.repeatOnce], because it has no idempotent request.
 //
 // Other routes keep the filter. Envoy compares headers before paths, so every request that passes such a route would pay
 // for the test of its method. And two copies of a filter's configuration would each have their own rate limits.
@@ -82,6 +83,7 @@ func SplitByMethod(routes []*routev3.Route) []*routev3.Route {
 	DisableRetryResets(last)
 	idempotent := forIdempotent(last)
 	tryEachPriorityOnce(last.GetRoute().GetRetryPolicy())
+	disableRepeatOnce(last)
 	return slices.Insert(routes, len(routes)-1, idempotent)
 }
 
@@ -126,11 +128,11 @@ func appendHeader(name, value string) []*mutationv3.HeaderMutation {
 	return []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Append{Append: SetHeader(name, value)}}}
 }
 
-// clientRouter returns the router of a caller in a region, with [repeatOnce] and the filters that [waitAtLeast] enables.
-func clientRouter(region string) []*hcmv3.HttpFilter {
+// clientRouter returns the router of a caller, with [Observer.repeatOnce] and the filters that [waitAtLeast] enables.
+func (a Observer) clientRouter() []*hcmv3.HttpFilter {
 	add := translate.DisabledFilter(addBackoffFilter, &headermutationv3.HeaderMutation{})
 	remove := translate.DisabledFilter(removeBackoffFilter, &headermutationv3.HeaderMutation{})
-	upstream := []*hcmv3.HttpFilter{repeatOnce(region), add, translate.HTTPFilter("codec", &codecv3.UpstreamCodec{})}
+	upstream := []*hcmv3.HttpFilter{a.repeatOnce(), add, translate.HTTPFilter("codec", &codecv3.UpstreamCodec{})}
 	return []*hcmv3.HttpFilter{remove, translate.HTTPFilter("router", &routerv3.Router{SuppressEnvoyHeaders: true, UpstreamHttpFilters: upstream})}
 }
 
@@ -182,7 +184,7 @@ func applyEnvoyRetries(route *routev3.Route, policy traffic.Effective) {
 	case r == nil || r.Attempts == nil && len(r.Codes)+len(r.GRPCCodes) == 0:
 		tryEachPriorityTwice(action.GetRetryPolicy())
 	default: // the policy says how often a request may be sent
-		translate.ConfigureFilter(&route.TypedPerFilterConfig, repeatOnceFilter, &routev3.FilterConfig{Disabled: true})
+		disableRepeatOnce(route)
 		if slices.Contains(r.GRPCCodes, "UNAVAILABLE") {
 			retryGRPCResets(route) // the caller would get UNAVAILABLE
 		}

@@ -71,13 +71,13 @@ func Forbidding(message string) []*listenerv3.Filter {
 // Observer is the Envoy that records telemetry.
 type Observer struct {
 	Identity, Region string
-	// Signals and RetriedNoBytes are those of [translate.Client].
-	Signals, RetriedNoBytes bool
+	// Signals and NewChains are those of [translate.Client].
+	Signals, NewChains bool
 }
 
 // ObserverOf returns a client as an observer.
 func ObserverOf(c translate.Client) Observer {
-	return Observer{Identity: c.Identity, Region: c.Place.Region, Signals: c.Signals, RetriedNoBytes: c.RetriedNoBytes}
+	return Observer{Identity: c.Identity, Region: c.Place.Region, Signals: c.Signals, NewChains: c.NewChains}
 }
 
 // DialedFilters returns the filters for the connections to a port of a service, or nil if they need none besides a

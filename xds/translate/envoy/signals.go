@@ -154,7 +154,7 @@ func (a Observer) CountConnections(proxy *tcpv3.TcpProxy, target string, passesT
 	}
 	empty := series(ir.FailedConnections, append(slices.Clone(fields), ir.ClosedField))
 	noBytes := ir.NoBytesReasons
-	if a.RetriedNoBytes {
+	if a.NewChains {
 		noBytes = slices.Concat(noBytes, ir.RetriedNoBytesReasons)
 	}
 	endedSoon := both(LogType(logdatav3.AccessLogType_TcpConnectionEnd), lasted(accesslogv3.ComparisonFilter_LE, maxEmptyDuration))

@@ -73,12 +73,12 @@ func (t *Translator) Builder(c translate.Client, k translate.Kind, name string) 
 	case k == translate.LDS && name == ir.Wildcard:
 		server.Identity = c.Identity // which its access logs name
 		return translate.Shared(listenersBuilder{
-			ports:          t.ports,
-			zone:           c.Zone,
-			region:         c.Place.Region,
-			server:         server,
-			signals:        c.Signals,
-			retriedNoBytes: c.RetriedNoBytes,
+			ports:     t.ports,
+			zone:      c.Zone,
+			region:    c.Place.Region,
+			server:    server,
+			signals:   c.Signals,
+			newChains: c.NewChains,
 		})
 	case k == translate.RDS && name == HTTPName:
 		return translate.Shared(routesBuilder{ports: t.ports, caller: calling})

@@ -115,27 +115,34 @@ listeners:
                     upstream_http_filters:
                       - name: repeat_once
                         typed_config:
-                          '@type': envoy.extensions.common.matching.v3.ExtensionWithMatcher
-                          xds_matcher:
+                          '@type': envoy.extensions.filters.http.composite.v3.Composite
+                          matcher:
                             matcher_list:
                               matchers:
                                 - predicate:
-                                    single_predicate:
-                                      input:
-                                        name: request
-                                        typed_config: {'@type': xds.type.matcher.v3.HttpAttributesCelMatchInput}
-                                      custom_match:
-                                        name: cel
-                                        typed_config:
-                                          '@type': xds.type.matcher.v3.CelMatcher
-                                          expr_match:
-                                            cel_expr_parsed:
-                                              expr:
-                                                call_expr:
-                                                  function: _&&_
-                                                  args:
-                                                    - call_expr:
-                                                        function: _||_
+                                    and_matcher:
+                                      predicate:
+                                        - not_matcher:
+                                            single_predicate:
+                                              input:
+                                                name: header
+                                                typed_config:
+                                                  '@type': envoy.type.matcher.v3.HttpRequestHeaderMatchInput
+                                                  header_name: :method
+                                              value_match: {exact: POST}
+                                        - single_predicate:
+                                            input:
+                                              name: request
+                                              typed_config: {'@type': xds.type.matcher.v3.HttpAttributesCelMatchInput}
+                                            custom_match:
+                                              name: cel
+                                              typed_config:
+                                                '@type': xds.type.matcher.v3.CelMatcher
+                                                expr_match:
+                                                  cel_expr_parsed:
+                                                    expr:
+                                                      call_expr:
+                                                        function: _?_:_
                                                         args:
                                                           - call_expr:
                                                               function: _>_
@@ -143,28 +150,54 @@ listeners:
                                                                 - select_expr: {operand: {ident_expr: {name: upstream}}, field: request_attempt_count}
                                                                 - {const_expr: {uint64_value: "1"}}
                                                           - call_expr:
-                                                              function: '!_'
+                                                              function: '@in'
+                                                              args:
+                                                                - {select_expr: {operand: {ident_expr: {name: request}}, field: method}}
+                                                                - list_expr:
+                                                                    elements:
+                                                                      - {const_expr: {string_value: GET}}
+                                                                      - {const_expr: {string_value: HEAD}}
+                                                                      - {const_expr: {string_value: OPTIONS}}
+                                                                      - {const_expr: {string_value: TRACE}}
+                                                                      - {const_expr: {string_value: PUT}}
+                                                                      - {const_expr: {string_value: DELETE}}
+                                                          - call_expr:
+                                                              function: _?_:_
                                                               args:
                                                                 - call_expr:
-                                                                    function: '@in'
+                                                                    function: _==_
                                                                     args:
                                                                       - select_expr:
                                                                           operand: {select_expr: {operand: {ident_expr: {name: upstream}}, field: locality}}
                                                                           field: region
-                                                                      - list_expr:
-                                                                          elements: [{const_expr: {string_value: west}}, {const_expr: {string_value: ""}}]
-                                                    - call_expr:
-                                                        function: '@in'
-                                                        args:
-                                                          - {select_expr: {operand: {ident_expr: {name: request}}, field: method}}
-                                                          - list_expr:
-                                                              elements:
-                                                                - {const_expr: {string_value: GET}}
-                                                                - {const_expr: {string_value: HEAD}}
-                                                                - {const_expr: {string_value: OPTIONS}}
-                                                                - {const_expr: {string_value: TRACE}}
-                                                                - {const_expr: {string_value: PUT}}
-                                                                - {const_expr: {string_value: DELETE}}
+                                                                      - {const_expr: {string_value: west}}
+                                                                - {const_expr: {bool_value: false}}
+                                                                - call_expr:
+                                                                    function: _&&_
+                                                                    args:
+                                                                      - call_expr:
+                                                                          function: '!_'
+                                                                          args:
+                                                                            - call_expr:
+                                                                                function: '@in'
+                                                                                args:
+                                                                                  - select_expr:
+                                                                                      operand: {select_expr: {operand: {ident_expr: {name: upstream}}, field: locality}}
+                                                                                      field: region
+                                                                                  - list_expr:
+                                                                                      elements: [{const_expr: {string_value: west}}, {const_expr: {string_value: ""}}]
+                                                                      - call_expr:
+                                                                          function: '@in'
+                                                                          args:
+                                                                            - {select_expr: {operand: {ident_expr: {name: request}}, field: method}}
+                                                                            - list_expr:
+                                                                                elements:
+                                                                                  - {const_expr: {string_value: GET}}
+                                                                                  - {const_expr: {string_value: HEAD}}
+                                                                                  - {const_expr: {string_value: OPTIONS}}
+                                                                                  - {const_expr: {string_value: TRACE}}
+                                                                                  - {const_expr: {string_value: PUT}}
+                                                                                  - {const_expr: {string_value: DELETE}}
                                   on_match:
                                     action:
                                       name: run
@@ -213,9 +246,6 @@ listeners:
                                                       end
                                                     end
                                                 shared_vm_id: repeat_once
-                          extension_config:
-                            name: repeat_once
-                            typed_config: {'@type': envoy.extensions.filters.http.composite.v3.Composite}
                       - name: add_backoff
                         typed_config: {'@type': envoy.extensions.filters.http.header_mutation.v3.HeaderMutation}
                         disabled: true
