@@ -2,7 +2,6 @@ package bootstrap
 
 import (
 	"encoding/json"
-	"net/http"
 	"net/netip"
 	"time"
 
@@ -100,20 +99,7 @@ func replicaCheck() *corev3.HealthCheck {
 func ingressStatusListener(node ingress.Node, metricsFrom []netip.Prefix) *listenerv3.Listener {
 	routes := statusRoutes(ingress.ReadyPath, ir.ReadyCluster)
 	routes.ValidateClusters = wrapperspb.Bool(false)
-	chains := statusChain(routes)
-	if len(metricsFrom) > 0 {
-		match := &listenerv3.FilterChainMatch{}
-		for _, p := range metricsFrom {
-			network := &corev3.CidrRange{AddressPrefix: p.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(p.Bits()))}
-			match.SourcePrefixRanges = append(match.SourcePrefixRanges, network)
-		}
-		chains[0].Name = "metrics"
-		chains[0].FilterChainMatch = match
-		routes = translate.ForAnyHost(statusName, forwardGet(ingress.ReadyPath, ir.ReadyCluster),
-			envoy.DirectResponse(translate.AnyPath(), http.StatusForbidden, "this address may only GET "+ingress.ReadyPath))
-		routes.ValidateClusters = wrapperspb.Bool(false)
-		chains = append(chains, statusChain(routes)...)
-	}
+	chains := envoy.StatusChains(envoy.StatusManager(statusName, routes, statusFilters()...), ingress.ReadyPath, metricsFrom)
 	l := envoy.SocketListener(statusName, netip.AddrPortFrom(node.Address, node.StatusPort), chains)
 	l.IgnoreGlobalConnLimit = true
 	l.BypassOverloadManager = true

@@ -10,6 +10,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/mesh/eastwest/eastwestxds"
+	"github.com/federator/federator/mesh/egressxds"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -50,6 +52,34 @@ func TestSVIDTokenDeleteRefusesAnUnknownMachine(t *testing.T) {
 		_, errOut, code := runCLI(t, noStdin, strings.Fields("svid token delete --yes --socket "+serve(t, agent)+" "+args)...)
 		if code != want || (len(agent.revoked) > 0) != (want == exitOK) {
 			t.Errorf("%s: exit code %d, and revoked %q\n%s", args, code, agent.revoked, errOut)
+		}
+	}
+}
+
+// The replicas build the status listener of these gateways from the networks in the bootstrap.
+func TestTheBootstrapsOfOtherGatewaysNameWhoReadsTheMetrics(t *testing.T) {
+	socket := serve(t, gatewayRegion{})
+	for args, want := range map[string]map[string]bool{
+		"gateway bootstrap": {"10.1.2.3": true, "fd00::1": true, "192.0.2.1": true, "192.0.2.9": true, "192.0.2.2": false},
+		"egress bootstrap":  {"10.1.2.3": true, "fd00::1": true, "192.0.2.1": true, "192.0.2.9": true, "192.0.2.2": false},
+		"gateway bootstrap --metrics-from 198.51.100.0/24": {"198.51.100.7": true, "10.1.2.3": false},
+		"egress bootstrap --metrics-from 198.51.100.0/24":  {"198.51.100.7": true, "10.1.2.3": false},
+	} {
+		out, errOut, code := runCLI(t, noStdin, append(strings.Fields(args), "--ip", "192.0.2.9", "--svid", t.TempDir(), "--socket", socket)...)
+		var printed struct {
+			Node struct {
+				Metadata map[string]struct{ MetricsFrom []netip.Prefix }
+			}
+		}
+		if err := yaml.Unmarshal([]byte(out), &printed); err != nil || code != exitOK {
+			t.Fatalf("%s: %v\n%s", args, err, errOut)
+		}
+		metadata := printed.Node.Metadata
+		readers := slices.Concat(metadata[eastwestxds.MetadataKey].MetricsFrom, metadata[egressxds.MetadataKey].MetricsFrom)
+		for client, reads := range want {
+			if slices.ContainsFunc(readers, func(n netip.Prefix) bool { return n.Contains(netip.MustParseAddr(client)) }) != reads {
+				t.Errorf("%s: %s should get the metrics: %t; found %v", args, client, reads, readers)
+			}
 		}
 	}
 }

@@ -14,10 +14,10 @@ import (
 	inputsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/matching/common_inputs/network/v3"
 	ipv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/matching/input_matchers/ip/v3"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/federator/federator/ingress"
 	"github.com/federator/federator/ingress/edgepolicy"
+	"github.com/federator/federator/xds/translate/envoy"
 	"github.com/federator/federator/xds/translate/xdsmatch"
 )
 
@@ -38,7 +38,7 @@ func cidrRanges(networks []string) (ranges []*corev3.CidrRange) {
 	for _, written := range networks {
 		if network, _ := edgepolicy.ParseNetwork(written); !seen[network] {
 			seen[network] = true
-			ranges = append(ranges, &corev3.CidrRange{AddressPrefix: network.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(network.Bits()))})
+			ranges = append(ranges, envoy.CIDRRange(network))
 		}
 	}
 	return ranges

@@ -2,16 +2,22 @@ package egressxds
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"strings"
 	"testing"
 
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/kinds/egress/external"
 	"github.com/federator/federator/kinds/egress/gateway"
+	"github.com/federator/federator/test/support/must"
+	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
+	"github.com/federator/federator/xds/translate/envoy"
 )
 
 // configurationOf returns what a gateway's Envoy and a sidecar of region west get, while only east has a working Envoy.
@@ -80,5 +86,23 @@ func TestATenantChangesNoRuleOfAnotherNamespace(t *testing.T) {
 				t.Errorf("%s admits the workloads of shop", tenants)
 			}
 		}
+	}
+}
+
+func TestOnlyTheNetworksOfTheBootstrapGetTheMetrics(t *testing.T) {
+	metadata := map[string]any{"address": "192.0.2.9", "secrets": "/s", "metricsFrom": []any{"10.0.0.0/8"}}
+	node := must.Get(ParseNode(must.Get(structpb.NewValue(metadata))))
+	var status listenerv3.Listener
+	must.OK(t, listenersBuilder{node}.Build(&ir.View{TrustDomain: "a.example"}, nil)[1].Body.UnmarshalTo(&status))
+	hasMetrics := map[string]bool{} // by source
+	for _, chain := range status.GetFilterChains() {
+		source := "any"
+		for _, network := range chain.GetFilterChainMatch().GetSourcePrefixRanges() {
+			source = fmt.Sprint(network.GetAddressPrefix(), "/", network.GetPrefixLen().GetValue())
+		}
+		hasMetrics[source] = strings.Contains(string(translate.EnvoyJSON(chain)), envoy.MetricsPath)
+	}
+	if want := map[string]bool{"10.0.0.0/8": true, "any": false}; !maps.Equal(hasMetrics, want) {
+		t.Errorf("expected %v, found %v", want, hasMetrics)
 	}
 }

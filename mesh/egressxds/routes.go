@@ -60,7 +60,7 @@ func (b listenersBuilder) Build(v *ir.View, _ *translate.Memo) []*translate.Reso
 	l.PerConnectionBufferLimitBytes = wrapperspb.UInt32(bufferLimit)
 	envoy.LimitAccepts(l)
 	l.TcpBacklogSize = wrapperspb.UInt32(acceptqueue.ShortQueue(b.node.CPU))
-	status := eastwestxds.StatusListener(netip.AddrPortFrom(b.node.Address, gateway.StatusPort))
+	status := eastwestxds.StatusListener(netip.AddrPortFrom(b.node.Address, gateway.StatusPort), b.node.MetricsFrom)
 	return []*translate.Resource{translate.Encode(listenerName, l), translate.Encode(status.GetName(), status)}
 }
 
@@ -188,8 +188,7 @@ func inNamespace(trustDomain, namespace string) *rbacv3.Principal {
 func fromNetworks(networks []netip.Prefix) *rbacv3.Principal {
 	var each []*rbacv3.Principal
 	for _, n := range networks {
-		cidr := &corev3.CidrRange{AddressPrefix: n.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(n.Bits()))}
-		each = append(each, &rbacv3.Principal{Identifier: &rbacv3.Principal_DirectRemoteIp{DirectRemoteIp: cidr}})
+		each = append(each, &rbacv3.Principal{Identifier: &rbacv3.Principal_DirectRemoteIp{DirectRemoteIp: envoy.CIDRRange(n)}})
 	}
 	return anyOf(each)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/dataplane/acceptqueue"
 	"github.com/federator/federator/dataplane/sidecar"
 	"github.com/federator/federator/kinds/egress/gateway"
+	"github.com/federator/federator/mesh/eastwest/eastwestxds"
 	"github.com/federator/federator/xds/ir"
 	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
@@ -38,6 +39,8 @@ type Node struct {
 	Secrets string `json:"secrets"`
 	// CPU sizes its queues of new connections.
 	CPU acceptqueue.CPU `json:"cpu,omitempty"`
+	// MetricsFrom limits who gets its metrics.
+	MetricsFrom eastwestxds.MetricsReaders `json:"metricsFrom,omitzero"`
 }
 
 // Validate reports the first problem.

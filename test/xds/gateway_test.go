@@ -26,6 +26,7 @@ import (
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/xdsserver"
 	"github.com/federator/federator/xds/summary"
+	"github.com/federator/federator/xds/translate"
 	xdsenvoy "github.com/federator/federator/xds/translate/envoy"
 )
 
@@ -249,6 +250,17 @@ func (p *gatewayPair) probes(t *testing.T) {
 	if status, err := connectStatus(t, at, xdsserver.Showing(p.from.svid), tunnel.PathAuthority, tunnel.RegionHeader, "east"); err == nil {
 		t.Errorf("expected the handshake with a workload to fail, found status %d", status)
 	}
+}
+
+func TestAGatewayGivesOtherNetworksOnlyItsReadiness(t *testing.T) {
+	t.Parallel()
+	n := newNetworks(t)
+	west, east := newGateway(t, n.west, "w"), newGateway(t, n.east, "e")
+	west.MetricsFrom = translate.Freeze([]netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")})
+	east.MetricsFrom = translate.Freeze([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")})
+	n.start(west, east) // which waits for the readiness of both
+	west.answers(t, xdsenvoy.MetricsPath, http.StatusForbidden)
+	east.answers(t, xdsenvoy.MetricsPath, http.StatusOK)
 }
 
 func (p *gatewayPair) status(t *testing.T) {

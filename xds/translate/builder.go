@@ -36,6 +36,16 @@ func (f Frozen[T]) Value() (value T) {
 	return value
 }
 
+// MarshalJSON and UnmarshalJSON let the metadata of a node hold a frozen value.
+func (f Frozen[T]) MarshalJSON() ([]byte, error) { return json.Marshal(f.Value()) }
+
+func (f *Frozen[T]) UnmarshalJSON(text []byte) error {
+	var value T
+	err := json.Unmarshal(text, &value)
+	*f = Freeze(value)
+	return err
+}
+
 // Memo keeps the parts of a builder's last result, so that a change of one part does not translate all others again.
 type Memo struct {
 	parts any

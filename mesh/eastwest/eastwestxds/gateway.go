@@ -24,6 +24,8 @@ type Gateway struct {
 	Advertise []string `json:"advertise,omitempty"`
 	// Cluster is where it runs. The default is the cluster of the replica that it connects to.
 	Cluster string `json:"cluster,omitempty"`
+	// MetricsFrom limits who gets its metrics, which name the other regions.
+	MetricsFrom MetricsReaders `json:"metricsFrom,omitzero"`
 }
 
 const MetadataKey = "federator-gateway"

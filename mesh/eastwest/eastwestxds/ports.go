@@ -72,15 +72,18 @@ func probeRoutes(peers ir.GatewayPeers) *routev3.RouteConfiguration {
 	return translate.ForAnyHost(ProbeName, append(routes, envoy.DirectResponse(envoy.AnyTunnel(), http.StatusNotFound, "expected a region of another network in the header "+tunnel.RegionHeader))...)
 }
 
+// MetricsReaders are the networks whose clients get a gateway's metrics. Without any, as in a pod, all clients do.
+type MetricsReaders = translate.Frozen[[]netip.Prefix]
+
 // StatusListener serves readiness and metrics.
-func StatusListener(at netip.AddrPort) *listenerv3.Listener {
+func StatusListener(at netip.AddrPort, metricsFrom MetricsReaders) *listenerv3.Listener {
 	routes := translate.ForAnyHost(StatusName, append(readyRoutes(),
 		&routev3.Route{Match: envoy.GetRequests(envoy.MetricsPath), Action: &routev3.Route_Route{Route: translate.ToCluster(AdminCluster)}},
 		envoy.DirectResponse(translate.AnyPath(), http.StatusNotFound, "this port serves only GET "+tunnel.ReadyPath+" and GET "+envoy.MetricsPath))...)
 	manager := envoy.StatusManager(StatusName, routes, translate.Router())
 	// Some load balancers send HTTP/1.0.
 	manager.HttpProtocolOptions = &corev3.Http1ProtocolOptions{AcceptHttp_10: true, DefaultHostForHttp_10: StatusName}
-	l := envoy.SocketListener(StatusName, at, translate.Chain(manager, nil))
+	l := envoy.SocketListener(StatusName, at, envoy.StatusChains(manager, tunnel.ReadyPath, metricsFrom.Value()))
 	l.StatPrefix = StatusName
 	l.DrainType = listenerv3.Listener_MODIFY_ONLY
 	l.BypassOverloadManager = true

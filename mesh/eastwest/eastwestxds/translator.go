@@ -19,14 +19,15 @@ type Translator struct{ Host Host }
 
 // Host is all that the resources of a gateway depend on.
 type Host struct {
-	Address   netip.Addr
-	Secrets   string
-	AdminPort uint16
+	Address     netip.Addr
+	Secrets     string
+	AdminPort   uint16
+	MetricsFrom MetricsReaders
 }
 
 // New returns the translator for a gateway.
 func New(g *Node) Translator {
-	return Translator{Host: Host{Address: g.Address, Secrets: g.Secrets, AdminPort: g.AdminPort}}
+	return Translator{Host: Host{Address: g.Address, Secrets: g.Secrets, AdminPort: g.AdminPort, MetricsFrom: g.MetricsFrom}}
 }
 
 func (Translator) Traits() translate.Traits {
@@ -133,7 +134,8 @@ func (b listenersBuilder) Build(v *ir.View, m *translate.Memo) []*translate.Reso
 	out := append(relayListeners(b.host, listening), ofLanes...)
 	out = append(out, translate.Encode(TunnelName, tunnelListener(b.host, v.TrustDomain)), translate.Encode(ProbeName, probeListener(b.host, v.TrustDomain)))
 	if b.configured {
-		out = append(out, translate.Encode(StatusName, StatusListener(netip.AddrPortFrom(b.host.Address, catalog.GatewayStatusPort))))
+		status := StatusListener(netip.AddrPortFrom(b.host.Address, catalog.GatewayStatusPort), b.host.MetricsFrom)
+		out = append(out, translate.Encode(StatusName, status))
 	}
 	return out
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	preservecasev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/header_formatters/preserve_case/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
@@ -173,22 +172,4 @@ func OnlyHTTP2(options *corev3.Http2ProtocolOptions) *httpv3.HttpProtocolOptions
 	return &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig{
 		ProtocolConfig: &httpv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: options},
 	}}
-}
-
-// StatusManager serves fixed routes on a port for probes and metrics.
-func StatusManager(name string, routes *routev3.RouteConfiguration, filters ...*hcmv3.HttpFilter) *hcmv3.HttpConnectionManager {
-	return &hcmv3.HttpConnectionManager{
-		StatPrefix:                name,
-		RouteSpecifier:            &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes},
-		HttpFilters:               filters,
-		RequestHeadersTimeout:     durationpb.New(RequestHeadersTimeout),
-		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(MetricsIdleTimeout)},
-	}
-}
-
-// GetRequests matches the requests for a path that have the method GET.
-func GetRequests(path string) *routev3.RouteMatch {
-	m := translate.ExactPath(path)
-	m.Headers = []*routev3.HeaderMatcher{translate.HasHeader(":method", translate.Exactly("GET"))}
-	return m
 }

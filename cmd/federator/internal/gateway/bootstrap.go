@@ -26,12 +26,14 @@ import (
 	"github.com/federator/federator/internal/host/files"
 	"github.com/federator/federator/mesh/eastwest/eastwestxds"
 	"github.com/federator/federator/peering/svid"
+	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
 )
 
 type bootstrapFlags struct {
 	address, name, svid, secrets, admin string
 	advertise                           []string
+	metricsFrom                         metricsFlag
 	cpu                                 acceptqueue.CPU
 }
 
@@ -56,6 +58,7 @@ On Kubernetes, "federator install --network NAME" sets up the gateways instead.`
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files and its admin socket (default: that of the certificate)")
 	f.StringVar(&flags.admin, "admin", "", adminUsage)
 	f.Var(&flags.cpu, "cpu", acceptqueue.FlagUsage)
+	flags.metricsFrom.add(f)
 	usage.Required(cmd, "ip")
 	return cmd
 }
@@ -103,6 +106,11 @@ func (a *app) printBootstrap(ctx context.Context, flags *bootstrapFlags) error {
 	if err != nil {
 		return err
 	}
+	readers, err := flags.metricsFrom.readers(gateway.Address, config.Addresses())
+	if err != nil {
+		return err
+	}
+	gateway.MetricsFrom = translate.Freeze(readers)
 	if err := a.prepareDirs(config, sdsDir, id); err != nil {
 		return err
 	}

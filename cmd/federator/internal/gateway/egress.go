@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/mesh/egressxds"
+	"github.com/federator/federator/xds/translate"
 	"github.com/federator/federator/xds/translate/envoy"
 )
 
@@ -31,6 +32,7 @@ func (a *app) egressCmd() *cobra.Command {
 
 type egressFlags struct {
 	address, source, service, svid, secrets, admin string
+	metricsFrom                                    metricsFlag
 	cpu                                            acceptqueue.CPU
 }
 
@@ -58,6 +60,7 @@ On Kubernetes, "federator install --egress-gateway" runs the Envoys instead.`,
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files and its admin socket (default: that of the certificate)")
 	f.StringVar(&flags.admin, "admin", "", adminUsage)
 	f.Var(&flags.cpu, "cpu", "the CPU that Envoy can use, such as 500m; below 2, it shortens its queue of new tunnels (default 2)")
+	flags.metricsFrom.add(f)
 	usage.Required(cmd, "ip")
 	return cmd
 }
@@ -107,6 +110,11 @@ func (a *app) printEgressBootstrap(ctx context.Context, flags *egressFlags) erro
 	if err != nil {
 		return err
 	}
+	readers, err := flags.metricsFrom.readers(node.Address, config.Addresses())
+	if err != nil {
+		return err
+	}
+	node.MetricsFrom = translate.Freeze(readers)
 	if err := a.prepareDirs(config, node.Secrets, identity.WorkloadID(config.TrustDomain, service.Namespace, service.Name)); err != nil {
 		return err
 	}

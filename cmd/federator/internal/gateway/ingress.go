@@ -23,7 +23,6 @@ import (
 	"github.com/federator/federator/ingress/ingressxds"
 	"github.com/federator/federator/internal/api/pb"
 	"github.com/federator/federator/internal/host/files"
-	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/xds/translate/envoy"
 )
@@ -43,7 +42,8 @@ func (a *app) ingressCmd() *cobra.Command {
 type ingressFlags struct {
 	address, advertise, zone                 string
 	svid, secrets, certificates, systemRoots string
-	listen, metricsFrom                      []string
+	listen                                   []string
+	metricsFrom                              metricsFlag
 	statusPort                               uint16
 	cpu                                      acceptqueue.CPU
 }
@@ -71,14 +71,13 @@ For the gateways between networks, see "federator gateway bootstrap".`,
 	f.StringSliceVar(&flags.listen, "listen", nil, "the IP address of the listeners, or one of each family, such as 0.0.0.0,:: (default: --ip)")
 	f.StringVar(&flags.advertise, "advertise", "", "IP or IPV4,IPV6 for public DNS (default: the Gateway's addresses, or --ip)")
 	f.Uint16Var(&flags.statusPort, "status-port", ingress.StatusPort, "the port on --ip for readiness and metrics")
-	f.StringSliceVar(&flags.metricsFrom, "metrics-from", privateNetworks(), "the `networks` that may read the metrics, besides the replicas")
+	flags.metricsFrom.add(f)
 	f.StringVar(&flags.zone, "zone", "", "the zone of this machine, if its address is in no client network")
 	f.StringVar(&flags.certificates, "certificates", defaultCertificates, "the directory with NAMESPACE/NAME/tls.crt, tls.key and ca.crt")
 	f.StringVar(&flags.systemRoots, "system-roots", "", "the file with the operating system's CA certificates (default: that of this machine)")
 	f.StringVar(&flags.svid, "svid", envoy.DefaultSVID, "the directory of the gateway's own certificate")
 	f.StringVar(&flags.secrets, "sds-dir", "", "directory for Envoy's two SDS files and its admin socket (default: that of the certificate)")
 	f.Var(&flags.cpu, "cpu", acceptqueue.FlagUsage)
-	usage.DescribeDefaults(f, map[string]string{"metrics-from": "all private addresses"})
 	usage.Required(cmd, "ip")
 	return cmd
 }
@@ -127,28 +126,6 @@ func (flags *ingressFlags) node(gateway string) (node ingress.Node, err error) {
 	return node, nil
 }
 
-func privateNetworks() []string {
-	return []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "127.0.0.0/8", "fc00::/7", "::1/128"}
-}
-
-// metricsReaders returns the networks of --metrics-from, the machine itself, and the replicas, which read when certificates expire.
-func (flags *ingressFlags) metricsReaders(own netip.Addr, replicas []string) ([]netip.Prefix, error) {
-	all := []netip.Prefix{netip.PrefixFrom(own, own.BitLen())}
-	for _, text := range flags.metricsFrom {
-		network, err := netip.ParsePrefix(text)
-		if err != nil {
-			return nil, usage.Errorf("--metrics-from %q: expected a network, for example 192.0.2.0/24", text)
-		}
-		all = lists.AppendNew(all, network.Masked())
-	}
-	for _, text := range replicas {
-		if at, err := netip.ParseAddrPort(text); err == nil {
-			all = lists.AppendNew(all, netip.PrefixFrom(at.Addr(), at.Addr().BitLen()))
-		}
-	}
-	return all, nil
-}
-
 func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags *ingressFlags) error {
 	namespace, name, _ := strings.Cut(fullName, "/")
 	account := ingress.Account(name)
@@ -166,7 +143,7 @@ func (a *app) printIngressBootstrap(ctx context.Context, fullName string, flags 
 	if err := a.findIngressReplicas(ctx, fullName, config); err != nil {
 		return err
 	}
-	readers, err := flags.metricsReaders(node.Address, config.Addresses())
+	readers, err := flags.metricsFrom.readers(node.Address, config.Addresses())
 	if err != nil {
 		return err
 	}
