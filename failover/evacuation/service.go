@@ -67,6 +67,9 @@ func (s *Service) Start(ctx context.Context, r *evacuationpb.StartRequest) (*pb.
 	active := slices.DeleteFunc(slices.Clone(s.Catalog.ScopedEvacuations()), (*catalog.ActiveEvacuation).FromCluster)
 	if current, exists := s.current(e.Scope); exists {
 		e.From, e.Since = current.Share, current.Since
+		if e.Reason == "" && current.Phase != catalog.PhaseReturn { // during the return, the command starts other work
+			e.Reason = current.Reason
+		}
 	} else if len(active) >= maxScoped && !e.TakesRegionAtOnce() {
 		return nil, apierror.Unmet("TOO_MANY", "%d evacuations are active, which is the limit; evacuate a wider scope, "+
 			"or stop some of those that \"federator evacuate\" lists", len(active))

@@ -47,3 +47,17 @@ func TestEvacuateReportsSafetyRulesUnlessForced(t *testing.T) {
 		}
 	}
 }
+
+func TestEvacuateKeepsTheReasonUnlessItGetsAnother(t *testing.T) {
+	f := newFixture(t)
+	f.apply(checkoutDocument)
+	for _, step := range []struct{ reason, want string }{{"power work", "power work"}, {"", "power work"}, {"a fire", "a fire"}} {
+		request := wholeRegion("eu-central", time.Minute)
+		request.Reason = step.reason
+		e, err := f.evacuations().Start(f.localContext(), request)
+		must.OK(f.t, err)
+		if e.GetReason() != step.want {
+			t.Errorf("after the reason %q, expected %q, found %q", step.reason, step.want, e.GetReason())
+		}
+	}
+}
