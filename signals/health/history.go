@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -45,29 +46,56 @@ type history struct {
 	cleared []Episode // the latest last
 }
 
+// outageStages are the codes that the loss of a region passes through, from the mildest to the worst. They are one episode.
+var outageStages = []string{"region-silent", "region-control-plane-lost", "region-out"}
+
+// episodeOf is like idOf, but is the same for all stages of an outage.
+func episodeOf(p *pb.Problem) problemID {
+	if slices.Contains(outageStages, p.GetCode()) {
+		return problemID{outageStages[0], p.GetSubject()}
+	}
+	return idOf(p)
+}
+
+// worseOf returns the more severe of two descriptions of an episode, or else the earlier one, which may be nil.
+func worseOf(earlier, later *pb.Problem) *pb.Problem {
+	stage := func(p *pb.Problem) int { return slices.Index(outageStages, p.GetCode()) }
+	if earlier == nil || cmp.Or(cmp.Compare(rankOf(later), rankOf(earlier)), cmp.Compare(stage(earlier), stage(later))) < 0 {
+		return later
+	}
+	return earlier
+}
+
 // note compares the open problems with the warnings and errors that exist now.
 func (h *history) note(now time.Time, problems []*pb.Problem) {
 	found := make(map[problemID]*pb.Problem, len(problems))
+	var isolation problemID
 	for _, p := range problems {
-		found[idOf(p)] = p
+		found[episodeOf(p)] = worseOf(found[episodeOf(p)], p)
+		if p.GetCode() == feature.CodeIsolated.String() {
+			isolation = idOf(p)
+		}
 	}
 	var open []Episode
 	for _, episode := range h.open {
-		p := found[idOf(episode.Problem)]
+		id := episodeOf(episode.Problem)
+		if found[id] == nil && episode.Problem.GetCode() == outageStages[0] {
+			id = isolation // a region that is cut off first finds the others silent
+		}
+		p := found[id]
 		if p == nil {
 			episode.Cleared = now
 			h.cleared = append(h.cleared, episode)
 			continue
 		}
-		delete(found, idOf(p))
-		if CompareProblems(p, episode.Problem) < 0 {
-			episode.Problem = p
-		}
+		delete(found, id)
+		episode.Problem = worseOf(episode.Problem, p)
 		open = append(open, episode)
 	}
 	for _, p := range problems {
-		if found[idOf(p)] != nil && len(open) < maxOpen {
-			open = append(open, Episode{Problem: p, Opened: now})
+		if worst := found[episodeOf(p)]; worst != nil && len(open) < maxOpen {
+			open = append(open, Episode{Problem: worst, Opened: now})
+			delete(found, episodeOf(p))
 		}
 	}
 	h.open = open
