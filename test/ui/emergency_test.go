@@ -90,6 +90,12 @@ func TestThePageEvacuatesARegion(t *testing.T) {
 	b.sees("Nothing is evacuated")
 	b.visit("/")
 	b.has("[data-from=west][data-to=west]")
+
+	t.Log("the advice for a kept connection names the page's button, and no flag")
+	calling.Go(func() { callOnOneConnection(t.Context(), "http://"+west+":8080") })
+	b.click("[data-region=west] .evacuate")
+	evacuate("duration", "10m")
+	b.sees(`To move kept connections, choose "Change or extend…"`)
 }
 
 // Each of three regions has one server of shop/cart and one of shop/db, which takes writes only in west.

@@ -41,6 +41,13 @@ function placeOf(scope) {
   return scope.service ? `${scope.service} in ${place}` : place;
 }
 
+// The agent words its advice for the command line. The page has a button instead, except for an Evacuation in Kubernetes.
+function inPageWords(advice, hasButton) {
+  return advice
+    .replace('pass --close-connections, or ', hasButton ? 'choose "Change or extend…" and close them there, or ' : '')
+    .replace('pass --close-all-after with', 'run federator evacuate with --close-all-after and');
+}
+
 export function evacuated(e) {
   const part = e.scope?.movedPercent < 100 ? `${Math.round(e.scope.movedPercent)}% of ` : '';
   return `${part}${placeOf(scopeOf(e))} is evacuated for another ${span(seconds(e.remaining))}`;
@@ -65,7 +72,7 @@ function evacuationCard(page, e, isVacated, unmeasuredRegions) {
       e.ignored && notice('bad', 'Some services stay', `The evacuation is ignored ${e.ignored}.`),
       regionWarnings(e.notFollowedBy),
       e.stillCalling.length > 0 && h('ul.list', e.stillCalling.map(text => h('li', text))),
-      [...e.advice, ...e.unmeasured].map(text => note(sentence(text) + '.')),
+      [...e.advice.map(text => inPageWords(text, !object)), ...e.unmeasured].map(text => note(sentence(text) + '.')),
       unmeasuredRegions.length > 0 &&
         note(`Some traffic from ${unmeasuredRegions.join(', ')} may not be counted: a replica there is silent, or has just started.`)),
     facts([
