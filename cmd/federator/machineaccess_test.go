@@ -84,6 +84,19 @@ func TestTheBootstrapsOfOtherGatewaysNameWhoReadsTheMetrics(t *testing.T) {
 	}
 }
 
+// Revoking one machine also closes the token, which stops an autoscaling group from growing.
+func TestSVIDTokenDeleteSaysWhatOneMachineCosts(t *testing.T) {
+	socket := serve(t, &groupAgent{})
+	for args, want := range map[string]string{
+		registeredMachine:                    "no new machine can redeem token abc",
+		"abc/0123456789abcdef01234568 --yes": "check the ID and the key for a typo",
+	} {
+		if _, errOut, _ := runCLI(t, noStdin, strings.Fields("svid token delete --socket "+socket+" "+args)...); !strings.Contains(errOut, want) {
+			t.Errorf("%s: expected %q, found %s", args, want, errOut)
+		}
+	}
+}
+
 func TestIngressBootstrapHidesMetricsFromPublicAddresses(t *testing.T) {
 	out, errOut, code := runCLI(t, noStdin, "ingress", "bootstrap", "shop/edge", "--ip", "192.0.2.9", "--svid", t.TempDir(),
 		"--socket", serve(t, &groupAgent{}))

@@ -40,6 +40,10 @@ var (
 		problem.HiddenBy(problem.LostRegion))
 )
 
+// outAction is the advice for a region of which no endpoint answers either. Blocked gossip alone would not cause that.
+const outAction = "check whether its machines and replicas are running, and whether the network or a firewall has cut them off. " +
+	"Failover needs no command, and the region reconnects by itself. See when its replicas last answered: federator members"
+
 // CheckReach reports the unreachable regions. If all other regions are unreachable, it reports this region as isolated instead.
 func (v *View) CheckReach() []feature.Problem {
 	if v.Conditions.Isolated {
@@ -65,6 +69,9 @@ func (v *View) CheckReach() []feature.Problem {
 			p.Found += v.failingProbes(r.Name)
 			p.Action += v.locateAdvice(r)
 		case catalog.Out:
+			if !r.hasNoData() {
+				p.Action = outAction
+			}
 			p.Action += v.locateAdvice(r) + v.removalAdvice(r)
 		}
 		if v.awaitsStream(r) {

@@ -28,6 +28,12 @@ func answersAgain(v *View) {
 
 var _ = registerCases(
 	problemCase{
+		name:     "a region that is out needs no command, and its gossip ports are not the first suspect",
+		setup:    func(v *View) { cutOff(v, catalog.Out, catalog.Healthy) },
+		want:     []finding{{Severity: "error", Code: "region-out", Subject: "region eu-central"}},
+		wantText: "has cut them off. Failover needs no command, and the region reconnects by itself",
+	},
+	problemCase{
 		name:     "an unreachable region is not repeated for each service",
 		setup:    func(v *View) { cutOff(v, catalog.Out, catalog.Healthy) },
 		want:     []finding{{Severity: "error", Code: "region-out", Subject: "region eu-central"}},

@@ -53,17 +53,21 @@ func (a *app) svidTokenDeleteCmd() *cobra.Command {
 				return r, output.Line("the key %s is revoked; its machine's current certificate stays valid until it expires. "+
 					"The other machines of token %s keep working, but new machines need a new token.", key, id), err
 			}
-			return r, output.Line("token %s is revoked; its machine's current certificate stays valid until it expires", target), err
+			return r, output.Line("token %s is revoked; the current certificates of its machines stay valid until they expire", target), err
 		})
 	cmd.Long = `Revoke a token. Its machines can no longer renew certificates, and their endpoints are withdrawn.
 
 With ID/KEY, revoke only one machine of a group. "federator endpoints" shows that text as the
 origin of the machine's endpoints. New machines can then no longer redeem the token, because
 the revoked machine knows it too.`
-	cmd.Flags().BoolVar(&force, "force", false, "revoke a key that no endpoint has; a mistyped one then revokes nothing")
+	cmd.Flags().BoolVar(&force, "force", false, "revoke a key that no endpoint has; a mistyped one then revokes no machine, but still closes the token")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.PreRunE = func(_ *cobra.Command, args []string) error {
-		return a.Confirm(yes, "Permanently revoke "+args[0]+"? Its endpoints are withdrawn until their machines get a new token.")
+		effect := "The endpoints of all its machines are withdrawn until those get a new token."
+		if id, _, isMachine := strings.Cut(strings.TrimPrefix(args[0], "machine/"), "/"); isMachine {
+			effect = "That machine's endpoints are withdrawn. The others keep working, but no new machine can redeem token " + id + "."
+		}
+		return a.Confirm(yes, "Permanently revoke "+args[0]+"? "+effect)
 	}
 	return cmd
 }
@@ -91,8 +95,9 @@ func requireRegistered(ctx context.Context, agent pb.OperatorClient, token, key 
 	if err != nil || found {
 		return err
 	}
-	return fmt.Errorf("nothing was revoked, because no endpoint has the origin %s; if that machine is stopped or only calls others, "+
-		`compare the key with "a machine got its certificate" in the replicas' logs, and pass --force`, origin)
+	return fmt.Errorf("nothing was revoked, because no endpoint has the origin %s; check the ID and the key for a typo. "+
+		`A machine that is stopped or only calls others has no endpoint. If the replicas' logs have this key after `+
+		`"a machine got its certificate", pass --force`, origin)
 }
 
 func (a *app) svidTokenCreateCmd() *cobra.Command {
