@@ -66,24 +66,24 @@ func (d *datacenters) start(endpoints map[string][]endpoint) {
 	}
 	m := serverMachines(d.w, west)[0]
 	m.Exec(program, "tls", "ca", "create").OK(d.w)
+	services := map[string]bool{}
 	for _, region := range regions {
 		m.Exec(program, "tls", "cert", "create", "-server", "-dc", region).OK(d.w)
 		m.Exec(program, "tls", "cert", "create", "-client", "-dc", region).OK(d.w)
 		for _, server := range serverMachines(d.w, region) {
-			d.servers[region] = append(d.servers[region], d.launch(program, server, "server"))
+			d.servers[region] = append(d.servers[region], d.launch(program, server, "server", object{
+				"server":           true,
+				"bootstrap_expect": serversPerRegion,
+			}))
 		}
-		if region != west {
-			d.agents[region] = d.launch(program, d.w.Machine(region, "web"), "client")
-		}
-	}
-	d.restore()
-	services := map[string]bool{}
-	for _, region := range regions {
+		var definitions []object
 		for _, e := range endpoints[region] {
-			d.add(region, e)
+			definitions = append(definitions, definition(region, e))
 			services[e.service] = true
 		}
+		d.agents[region] = d.launch(program, d.w.Machine(region, "web"), "client", object{"services": definitions})
 	}
+	d.restore()
 	for service := range services {
 		d.must(m, http.MethodPost, "query", object{
 			"Name":    service,
@@ -94,7 +94,7 @@ func (d *datacenters) start(endpoints map[string][]endpoint) {
 }
 
 // launch starts a "server" or a "client". It has no recursor, no telemetry sink and no cloud auto-join, and its network has no way out.
-func (d *datacenters) launch(program string, m *world.Machine, role string) *world.Process {
+func (d *datacenters) launch(program string, m *world.Machine, role string, settings object) *world.Process {
 	certificate := fmt.Sprintf("%s-%s-consul-0", m.Region(), role)
 	config := object{
 		"datacenter":                  m.Region(),
@@ -114,10 +114,7 @@ func (d *datacenters) launch(program string, m *world.Machine, role string) *wor
 		"verify_outgoing":             true,
 		"verify_server_hostname":      true,
 	}
-	if role == "server" {
-		config["server"] = true
-		config["bootstrap_expect"] = serversPerRegion
-	}
+	maps.Copy(config, settings)
 	if d.tuned {
 		maps.Copy(config, tunedConfig)
 		m.Exec("sh", "-ec", tunedKernel).OK(d.w) // these settings belong to the machine's network namespace
@@ -142,27 +139,28 @@ func (d *datacenters) allServers() []*world.Process {
 
 func (d *datacenters) dnsName(service string) string { return service + ".query.consul." }
 
-func (d *datacenters) serverPIDs() (pids []int) {
+func (d *datacenters) pids() (servers, agents []int) {
 	for _, p := range d.allServers() {
-		pids = append(pids, p.PID())
+		servers = append(servers, p.PID())
 	}
-	return pids
+	for _, p := range d.agents {
+		agents = append(agents, p.PID())
+	}
+	return servers, agents
+}
+
+// definition returns a service with its check, as an agent's configuration and its API accept it.
+func definition(region string, e endpoint) object {
+	address := fmt.Sprint(e.address, ":", e.port)
+	check := object{"tcp": address, "interval": tcpCheckInterval(region).String(), "timeout": "1s"}
+	if e.hasHTTPCheck {
+		check = object{"http": "http://" + address + "/", "interval": checkInterval.String(), "timeout": checkInterval.String()}
+	}
+	return object{"id": e.service + "-" + e.address, "name": e.service, "address": e.address, "port": e.port, "check": check}
 }
 
 func (d *datacenters) add(region string, e endpoint) {
-	service := object{"ID": e.service + "-" + e.address, "Address": e.address, "Port": e.port}
-	if !e.checked {
-		service["Service"] = e.service
-		d.must(d.servers[region][0].Machine, http.MethodPut, "catalog/register", object{"Node": "apps", "Address": e.address, "Service": service})
-		return
-	}
-	service["Name"] = e.service
-	service["Check"] = object{
-		"HTTP":     fmt.Sprintf("http://%s:%d/", e.address, e.port),
-		"Interval": checkInterval.String(),
-		"Timeout":  checkInterval.String(),
-	}
-	d.must(d.agents[region].Machine, http.MethodPut, "agent/service/register", service)
+	d.must(d.agents[region].Machine, http.MethodPut, "agent/service/register", definition(region, e))
 }
 
 func (d *datacenters) remove(region string, e endpoint) {

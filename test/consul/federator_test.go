@@ -41,7 +41,7 @@ func (f *federation) writeServices(region string) {
 		fmt.Fprintf(&file, "  - name: shop/%s\n    ports: [{name: http, port: %d}]\n", name, services[name][0].port)
 		if name == defaultService {
 			file.WriteString("    check: {http: {path: /}}\n")
-		} else if services[name][0].checked {
+		} else if services[name][0].hasHTTPCheck {
 			const check = "    check: {http: {path: /}, interval: %v, timeout: %v, healthyThreshold: 1, unhealthyThreshold: 1}\n"
 			fmt.Fprintf(&file, check, checkInterval, checkInterval)
 		}
@@ -55,11 +55,11 @@ func (f *federation) writeServices(region string) {
 
 func (f *federation) dnsName(service string) string { return fleet.ServiceName("shop/" + service) }
 
-func (f *federation) serverPIDs() (pids []int) {
+func (f *federation) pids() (servers, agents []int) {
 	for _, r := range f.w.Replicas("") {
-		pids = append(pids, r.PID())
+		servers = append(servers, r.PID())
 	}
-	return pids
+	return servers, nil
 }
 
 func (f *federation) add(region string, e endpoint) {

@@ -67,20 +67,26 @@ func (s *site) costOf(work func() error) ([]consul.Figure, error) {
 	err := work()
 	seconds := time.Since(began).Seconds()
 	cpu, sent := s.counters()
-	memory := 0.0
-	for _, pid := range s.serverPIDs() {
-		memory += performance.PrivateMemory(s, pid)
-	}
+	servers, agents := s.pids()
+	ofServers := s.privateMemory(servers)
 	return []consul.Figure{
-		{Row: "millicores of all nine servers", Value: 1000 * (cpu - cpuBefore).Seconds() / seconds},
-		{Row: "mean private memory of a server", Unit: result.Bytes, Value: memory / float64(len(s.serverPIDs()))},
+		{Row: "millicores of all processes", Value: 1000 * (cpu - cpuBefore).Seconds() / seconds},
+		{Row: "private memory of all processes", Unit: result.Bytes, Value: ofServers + s.privateMemory(agents)},
+		{Row: "mean private memory of a server", Unit: result.Bytes, Value: ofServers / float64(len(servers))},
 		{Row: "sent between all regions in a second", Unit: result.Bytes, Value: float64(sent-sentBefore) / seconds},
 	}, err
 }
 
-// counters returns the CPU time of all servers, and the bytes of all packets between regions.
+func (s *site) privateMemory(pids []int) (bytes float64) {
+	for _, pid := range pids {
+		bytes += performance.PrivateMemory(s, pid)
+	}
+	return bytes
+}
+
+// counters returns the CPU time of all processes, and the bytes of all packets between regions.
 func (s *site) counters() (cpu time.Duration, sent int64) {
-	for _, pid := range s.serverPIDs() {
+	for _, pid := range slices.Concat(s.pids()) {
 		cpu += performance.CPUTime(s, pid)
 	}
 	for _, from := range regions {

@@ -45,11 +45,12 @@ const (
 type endpoint struct {
 	service, address string
 	port             int
-	checked          bool
+	// hasHTTPCheck is false if the endpoint has a TCP check, which federator makes by default.
+	hasHTTPCheck bool
 }
 
 func checkedEndpoint(service string, server *fleet.Endpoint) endpoint {
-	return endpoint{service: service, address: server.Address, port: fleet.EndpointPort, checked: true}
+	return endpoint{service: service, address: server.Address, port: fleet.EndpointPort, hasHTTPCheck: true}
 }
 
 // system is federator or Consul. Its servers run on the machines of [serverMachines], and answer DNS on port 8600.
@@ -57,7 +58,8 @@ type system interface {
 	// start returns when all servers run, and have been given the endpoints of each region.
 	start(endpoints map[string][]endpoint)
 	dnsName(service string) string
-	serverPIDs() []int
+	// pids returns every process of the system.
+	pids() (servers, agents []int)
 	add(region string, e endpoint)
 	remove(region string, e endpoint)
 	// kill kills the servers of a region, and with agents also what the system runs on the region's other machines.
@@ -96,7 +98,7 @@ func newSite(t *testing.T, heading string, newSystem func(*world.World) system) 
 	endpoints := map[string][]endpoint{}
 	for _, region := range regions {
 		for i := range otherServices() {
-			if region == west && i%10 == 0 {
+			if !runsIn(region, i) {
 				continue
 			}
 			port := fleet.EndpointPort + 1 + i
@@ -124,8 +126,22 @@ func newSite(t *testing.T, heading string, newSystem func(*world.World) system) 
 	return s
 }
 
-// otherServices is the number of the services that have no health check. Every tenth has no endpoint in west.
+// otherServices is the number of the services that have a TCP check.
 func otherServices() int { return result.Size(1000, 100) - 3 }
+
+// runsIn reports whether one of the other services has an endpoint in a region.
+func runsIn(region string, service int) bool { return region != west || service%10 != 0 }
+
+// tcpCheckInterval is that of federator's default check: 2 s, or as long as a region's endpoints take at 100 checks a second.
+func tcpCheckInterval(region string) time.Duration {
+	var all time.Duration
+	for i := range otherServices() {
+		if runsIn(region, i) {
+			all += time.Second / 100
+		}
+	}
+	return max(all, 2*time.Second)
+}
 
 func otherService(i int) string { return fmt.Sprint("app-", i) }
 
