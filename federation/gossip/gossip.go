@@ -16,6 +16,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/gossip/verdict"
+	"github.com/federator/federator/internal/host/rawio"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -66,7 +67,7 @@ func New(cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip metrics: %w", err)
 	}
 	g.transport = &transport{
-		conn: withRawCalls(cfg.Conn), listener: cfg.Listener, dial: g.dialStream, resolve: g.directory.dial,
+		conn: rawio.PacketConn(cfg.Conn), listener: cfg.Listener, dial: g.dialStream, resolve: g.directory.dial,
 		udpAddress: g.directory.udpAddress, passes: g.passes, tunnelPasses: g.tunnelPasses,
 		advertise: cfg.Advertise, keyring: cfg.Keyring, domain: []byte(cfg.TrustDomain),
 		tunnels: &g.tunnels, onHeartbeat: g.handleHeartbeat, servePull: g.answer, serveTunnel: g.acceptTunnel,

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/rawio"
 	"github.com/federator/federator/internal/host/sockets"
 )
 
@@ -73,7 +74,7 @@ func dialTLS(ctx context.Context, address string, config *tls.Config) (*tls.Conn
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s", ErrUnreachable, explain(err))
 	}
-	t := tls.Client(raw, config)
+	t := tls.Client(rawio.Conn(raw), config)
 	if err := t.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		if errors.Is(err, context.DeadlineExceeded) {

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/federator/federator/identity"
+	"github.com/federator/federator/internal/host/rawio"
 	"github.com/federator/federator/internal/host/sockets"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/throttle"
@@ -294,7 +295,7 @@ func lacksTLSSetup(err error) bool {
 func (p *Port) handshake(ctx context.Context, raw net.Conn, release func()) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.opt.HandshakeTimeout)
 	defer cancel()
-	t := tls.Server(raw, p.tls)
+	t := tls.Server(rawio.Conn(raw), p.tls)
 	if err := t.HandshakeContext(ctx); err != nil {
 		p.reportRejection(t, err)
 		return nil, err

@@ -1,4 +1,4 @@
-package gossip
+package rawio
 
 import (
 	"errors"
@@ -25,7 +25,7 @@ func TestRawCallsExchangePacketsWithAnOrdinarySocket(t *testing.T) {
 				must.OK(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 				return conn
 			}
-			raw := withRawCalls(listen(c.raw))
+			raw := PacketConn(listen(c.raw))
 			ordinary := listen(c.ordinary)
 			_, err := raw.WriteTo([]byte("ping"), ordinary.LocalAddr())
 			must.OK(t, err)

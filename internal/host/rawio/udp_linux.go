@@ -1,4 +1,4 @@
-package gossip
+package rawio
 
 import (
 	"encoding/binary"
@@ -12,19 +12,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rawSocket is a UDP socket whose system calls bypass the Go scheduler, which is safe because they never block.
-//
-// An ordinary system call wakes the runtime's monitor thread after each idle moment, which costs more than a heartbeat does. And
-// if a CPU limit stops the process during the call, the goroutine loses its processor and has to wait behind all other work.
-type rawSocket struct {
+type udpSocket struct {
 	*net.UDPConn
 	raw syscall.RawConn
 	// is4 is false for an IPv6 socket, which takes IPv4 addresses in their mapped form.
 	is4 bool
 }
 
-// withRawCalls returns a [rawSocket] if conn is a real socket, and otherwise conn.
-func withRawCalls(conn net.PacketConn) net.PacketConn {
+// PacketConn returns a socket that reads and writes with raw calls if conn is a real UDP socket, and otherwise conn.
+func PacketConn(conn net.PacketConn) net.PacketConn {
 	udp, ok := conn.(*net.UDPConn)
 	if !ok {
 		return conn
@@ -34,7 +30,7 @@ func withRawCalls(conn net.PacketConn) net.PacketConn {
 		return conn
 	}
 	local := udp.LocalAddr().(*net.UDPAddr)
-	return &rawSocket{UDPConn: udp, raw: raw, is4: local.IP.To4() != nil}
+	return &udpSocket{UDPConn: udp, raw: raw, is4: local.IP.To4() != nil}
 }
 
 // sockaddr holds the kernel's struct sockaddr_in or sockaddr_in6.
@@ -47,7 +43,7 @@ func (a *sockaddr) ip6() []byte    { return a[8:24] }
 func (a *sockaddr) scope() []byte  { return a[24:28] }
 
 // ReadFrom implements net.PacketConn.
-func (s *rawSocket) ReadFrom(b []byte) (int, net.Addr, error) {
+func (s *udpSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	var from sockaddr
 	var n uintptr
 	var errno syscall.Errno
@@ -73,14 +69,14 @@ func (s *rawSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 }
 
 // WriteTo implements net.PacketConn. It leaves unusual addresses, a full buffer and errors to package net.
-func (s *rawSocket) WriteTo(b []byte, to net.Addr) (int, error) {
+func (s *udpSocket) WriteTo(b []byte, to net.Addr) (int, error) {
 	if udp, ok := to.(*net.UDPAddr); ok && s.trySend(b, udp.AddrPort()) {
 		return len(b), nil
 	}
 	return s.UDPConn.WriteTo(b, to)
 }
 
-func (s *rawSocket) trySend(b []byte, to netip.AddrPort) (sent bool) {
+func (s *udpSocket) trySend(b []byte, to netip.AddrPort) (sent bool) {
 	var address sockaddr
 	binary.BigEndian.PutUint16(address.port(), to.Port())
 	switch ip := to.Addr().Unmap(); {
