@@ -9,8 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/defaultcheckpb"
 	"github.com/federator/federator/internal/wait"
@@ -43,14 +41,17 @@ const (
 type defaultChecker struct {
 	defaultcheckpb.UnimplementedDefaultCheckServer
 	*Publisher
-	once   func(context.Context, probe.Target) error
-	pace   *rate.Limiter
-	states sync.Map // of *defaultState, by probe.Target
+	once func(context.Context, probe.Target) error
+
+	statesMu sync.Mutex
+	states   map[probe.Target]*defaultState
 }
 
 // defaultState is what this replica knows of one target.
 type defaultState struct {
 	proof probe.Proof
+	// isOld is true from the second round of [defaultChecker.prove] that lists the target. Only that loop uses it.
+	isOld bool
 
 	// checking guards the other fields. A check can still be in flight when its target is removed and added again.
 	checking            sync.Mutex
@@ -69,8 +70,14 @@ type failureSeries struct {
 }
 
 func (d *defaultChecker) stateOf(t probe.Target) *defaultState {
-	s, _ := d.states.LoadOrStore(t, &defaultState{})
-	return s.(*defaultState)
+	d.statesMu.Lock()
+	defer d.statesMu.Unlock()
+	s := d.states[t]
+	if s == nil {
+		s = &defaultState{}
+		d.states[t] = s
+	}
+	return s
 }
 
 // check is the [probe.Options.Once] of the default prober.
@@ -80,7 +87,7 @@ func (d *defaultChecker) check(ctx context.Context, t probe.Target) error {
 		return probe.ErrNoResult
 	}
 	defer s.checking.Unlock()
-	if time.Now().Before(s.slowUntil) && time.Since(s.probedAt) < slowInterval || !d.waitForTurn(ctx) {
+	if time.Now().Before(s.slowUntil) && time.Since(s.probedAt) < slowInterval {
 		return probe.ErrNoResult
 	}
 	now := time.Now()
@@ -142,13 +149,6 @@ func (s *defaultState) slowDown(now time.Time) {
 		s.slowFor = wait.Backoff(s.slowFor, 10*time.Minute, 24*time.Hour)
 		s.slowUntil = now.Add(s.slowFor)
 	}
-}
-
-// waitForTurn starts the checks that have to wait in groups, because waking up costs more than a check.
-func (d *defaultChecker) waitForTurn(ctx context.Context) bool {
-	const group = 100 * time.Millisecond
-	delay := d.pace.Reserve().Delay()
-	return delay == 0 || wait.For(ctx, time.Until(time.Now().Add(delay+group).Truncate(group)))
 }
 
 // defaultTargets returns the default checks of a set. An endpoint outside [Config.DefaultCheckNetworks] has none, and is in

@@ -94,6 +94,8 @@ func (p *Publisher) resync() {
 	due := upTo != (catalog.HealthVersion{}) && now.Sub(p.gossiped.resyncedAt) >= resyncEvery
 	if due {
 		p.gossiped.pendingResync, p.gossiped.resyncedAt = catalog.HealthVersion{}, now
+	} else if upTo != (catalog.HealthVersion{}) {
+		wait.Wake(p.resyncHeld)
 	}
 	p.mu.Unlock()
 	if due {
@@ -103,7 +105,7 @@ func (p *Publisher) resync() {
 
 // sendPendingResync sends a resync that the rate limit held back.
 func (p *Publisher) sendPendingResync(ctx context.Context) {
-	for wait.Poll(ctx, resyncEvery) {
+	for wait.PollIf(ctx, p.resyncHeld, resyncEvery) {
 		p.resync()
 	}
 }

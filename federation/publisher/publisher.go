@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/time/rate"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/defaultcheckpb"
@@ -65,6 +64,7 @@ type Publisher struct {
 	defaultProber *probe.Prober // see defaultcheck.go
 	defaultChecks *defaultChecker
 	wake          chan struct{}
+	resyncHeld    chan struct{} // signals that the rate limit has delayed a resync
 
 	// Only [Publisher.Run] uses this group of fields.
 	candidate      ownership // the last result of [currentOwner], which may not be in effect yet
@@ -123,6 +123,7 @@ type Config struct {
 // New returns a publisher that calls probeOnce for each health check of an endpoint.
 func New(c Config, probeOnce func(context.Context, probe.Target) error, metrics prometheus.Registerer) *Publisher {
 	p := &Publisher{Config: c, wake: make(chan struct{}, 1), probing: map[catalog.SetKey]*catalog.EndpointSet{}, shrunk: formerSizes{}}
+	p.resyncHeld = make(chan struct{}, 1)
 	p.mayBeStale = c.CatchUp != nil
 	p.tellsDoubts.Store(c.AllKnowDoubts == nil)
 	flip := func(f probe.Flip) {
@@ -133,8 +134,10 @@ func New(c Config, probeOnce func(context.Context, probe.Target) error, metrics 
 	probeOnce = p.unlessCutOff(probeOnce)
 	random := func() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
 	p.prober = probe.New(probe.Options{Once: probeOnce, Flip: flip, Rand: random(), Log: p.Log, Metrics: metrics})
-	p.defaultChecks = &defaultChecker{Publisher: p, once: probeOnce, pace: rate.NewLimiter(defaultChecksPerSecond, defaultChecksPerSecond)}
-	p.defaultProber = probe.New(probe.Options{Once: p.defaultChecks.check, QuietStart: true, Flip: flip, Rand: random(), Log: p.Log})
+	p.defaultChecks = &defaultChecker{Publisher: p, once: probeOnce, states: map[probe.Target]*defaultState{}}
+	p.defaultProber = probe.New(probe.Options{
+		Once: p.defaultChecks.check, PerSecond: defaultChecksPerSecond, QuietStart: true, Flip: flip, Rand: random(), Log: p.Log,
+	})
 	return p
 }
 

@@ -89,20 +89,26 @@ func (d *defaultChecker) Repeat(ctx context.Context, r *defaultcheckpb.RepeatReq
 // round, in which its server may still be starting. It also forgets the targets that are gone.
 func (d *defaultChecker) prove(ctx context.Context) {
 	var version catalog.Version
-	listed := map[probe.Target]bool{} // true from a target's second round on
+	var unproven []probe.Target
 	for wait.Poll(ctx, proveEvery) {
 		if latest := d.Catalog.Version(d.Self.Region); latest != version {
 			version = latest
-			listed = d.relist(listed)
+			unproven = d.relist()
 		}
-		var due []probe.Target
+		var due, still []probe.Target
 		_, isOwner := d.ownership()
-		for t, isOld := range listed {
-			if isOld && !isOwner && !d.stateOf(t).proof.Holds() {
+		for _, t := range unproven {
+			s := d.stateOf(t)
+			if s.proof.Holds() {
+				continue
+			}
+			still = append(still, t)
+			if s.isOld && !isOwner {
 				due = append(due, t)
 			}
-			listed[t] = true
+			s.isOld = true
 		}
+		unproven = still
 		for part := range slices.Chunk(due, defaultChecksPerSecond) {
 			probe.Round(ctx, time.Second, part, func(ctx context.Context, t probe.Target) bool { return d.stateOf(t).proof.Note(d.once(ctx, t)) })
 			if !wait.For(ctx, time.Second) {
@@ -112,19 +118,20 @@ func (d *defaultChecker) prove(ctx context.Context) {
 	}
 }
 
-// relist returns the current targets with their earlier values, and drops the states of all others.
-func (d *defaultChecker) relist(before map[probe.Target]bool) map[probe.Target]bool {
-	listed := map[probe.Target]bool{}
+// relist returns the current targets, and drops the states of all others.
+func (d *defaultChecker) relist() (listed []probe.Target) {
 	for _, b := range d.Published() {
 		targets, _ := d.defaultTargets(&b)
-		for _, t := range targets {
-			listed[t] = before[t]
+		listed = append(listed, targets...)
+	}
+	d.statesMu.Lock()
+	defer d.statesMu.Unlock()
+	kept := make(map[probe.Target]*defaultState, len(listed))
+	for _, t := range listed {
+		if s := d.states[t]; s != nil {
+			kept[t] = s
 		}
 	}
-	for t := range d.states.Range {
-		if _, exists := listed[t.(probe.Target)]; !exists {
-			d.states.Delete(t)
-		}
-	}
+	d.states = kept
 	return listed
 }

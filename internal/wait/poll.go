@@ -15,6 +15,19 @@ func Poll(ctx context.Context, interval time.Duration) bool {
 	return For(ctx, ClockOf(ctx).UntilPoll(interval))
 }
 
+// PollIf is [Poll] for a loop that has work only after changed has been signalled. Without a signal it returns within a second, so
+// that the loop can retry what has failed, and expire what is old.
+func PollIf(ctx context.Context, changed <-chan struct{}, interval time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-changed:
+		return Poll(ctx, interval)
+	case <-NextPoll(ctx, time.Second):
+		return ctx.Err() == nil
+	}
+}
+
 // NextPoll is [Poll] for a select statement. The channel receives one value.
 func NextPoll(ctx context.Context, interval time.Duration) <-chan time.Time {
 	return time.After(ClockOf(ctx).UntilPoll(interval))
@@ -27,4 +40,16 @@ func (c *Clock) UntilPoll(interval time.Duration) time.Duration {
 		return interval
 	}
 	return interval - (time.Since(*origin)+interval)%min(interval, time.Second)
+}
+
+// Tick is the interval at which a replica wakes up in any case.
+const Tick = 100 * time.Millisecond
+
+// NearestTick returns the time within half a [Tick] of t at which the loops of the clock wake up.
+func (c *Clock) NearestTick(t time.Time) time.Time {
+	origin := c.origin.Load()
+	if origin == nil {
+		return t
+	}
+	return origin.Add(t.Sub(*origin).Round(Tick))
 }

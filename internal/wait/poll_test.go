@@ -57,3 +57,17 @@ func TestARealignedScheduleWakesUpWithATicker(t *testing.T) {
 		}
 	})
 }
+
+func TestPollIfIsSlowOnlyWithoutAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, began := new(Clock).In(t.Context()), time.Now()
+		changed := make(chan struct{}, 1)
+		if PollIf(ctx, changed, 200*time.Millisecond); time.Since(began) != time.Second {
+			t.Errorf("without a change it returned after %s, expected a second", time.Since(began))
+		}
+		time.AfterFunc(250*time.Millisecond, func() { Wake(changed) })
+		if PollIf(ctx, changed, 200*time.Millisecond); time.Since(began) != 1400*time.Millisecond {
+			t.Errorf("after a change at 1.25 s it returned at %s, expected the next poll at 1.4 s", time.Since(began))
+		}
+	})
+}

@@ -37,6 +37,8 @@ type Options struct {
 	QuietStart bool
 	// Concurrency limits the probes in flight; 0 means 256.
 	Concurrency int
+	// PerSecond limits the probes that start; 0 means no limit. The excess waits, and starts in groups.
+	PerSecond int
 	// Rand provides the start offsets and the jitter.
 	Rand *rand.Rand
 	Log  *slog.Logger
@@ -52,11 +54,14 @@ type Prober struct {
 	results chan result
 	warn    rate.Sometimes // limits the log lines about local errors
 	atOnce  *rate.Limiter  // limits the first probes that are not spread
+	pace    *rate.Limiter  // applies [Options.PerSecond]
 	kept    atomic.Int32   // counts the probes whose connection may stay open
 
 	mu      sync.Mutex
 	targets map[Key]*probed
 	queue   queue
+	// nextGroup is when probes may start again, after pace has refused one.
+	nextGroup time.Time
 }
 
 // probed is a target in the Prober. One that has been replaced or removed is
@@ -95,6 +100,7 @@ func New(opt Options) *Prober {
 		results: make(chan result),
 		warn:    rate.Sometimes{Interval: 10 * time.Second},
 		atOnce:  rate.NewLimiter(firstProbesPerSecond, firstProbesPerSecond),
+		pace:    rate.NewLimiter(cmp.Or(rate.Limit(opt.PerSecond), rate.Inf), opt.PerSecond),
 		targets: map[Key]*probed{},
 	}
 }
@@ -207,10 +213,11 @@ func (p *Prober) Run(ctx context.Context) error {
 	defer timer.Stop()
 	var probes sync.WaitGroup
 	defer probes.Wait()
+	clock := wait.ClockOf(ctx)
 	inFlight := 0
 	for ctx.Err() == nil {
 		for inFlight < p.opt.Concurrency {
-			t := p.next(time.Now(), timer)
+			t := p.next(time.Now(), timer, clock)
 			if t == nil {
 				break
 			}
@@ -232,16 +239,25 @@ func (p *Prober) Run(ctx context.Context) error {
 	return nil
 }
 
+// groupEvery is the interval between the groups of probes that had to wait. A probe in a group costs a fraction of a single one,
+// which finds the processor's caches cold.
+const groupEvery = 500 * time.Millisecond
+
 // next takes a target that is due off the queue, or returns nil and sets the
 // timer to when one will be.
-func (p *Prober) next(now time.Time, timer *time.Timer) *probed {
+func (p *Prober) next(now time.Time, timer *time.Timer, clock *wait.Clock) *probed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.queue) == 0 {
 		return nil // a result or Replace comes first
 	}
-	if wait := p.queue[0].due.Sub(now); wait > 0 {
-		timer.Reset(wait)
+	due := wait.Latest(p.queue[0].due, p.nextGroup)
+	if !due.After(now) && !p.pace.AllowN(now, 1) {
+		p.nextGroup = clock.NearestTick(now.Add(groupEvery))
+		due = p.nextGroup
+	}
+	if due.After(now) {
+		timer.Reset(due.Sub(now))
 		return nil
 	}
 	t := heap.Pop(&p.queue).(*probed)
@@ -264,7 +280,7 @@ func (p *Prober) fold(ctx context.Context, r result) {
 	if p.opt.QuietStart && r.target.Health == catalog.Unknown {
 		level = slog.LevelDebug
 	}
-	flip, ok := p.advance(r)
+	flip, ok := p.advance(r, wait.ClockOf(ctx))
 	if !ok {
 		return
 	}
@@ -273,20 +289,33 @@ func (p *Prober) fold(ctx context.Context, r result) {
 	p.opt.Flip(flip)
 }
 
-func (p *Prober) advance(r result) (Flip, bool) {
+func (p *Prober) advance(r result, clock *wait.Clock) (Flip, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := r.target
 	if t.dead {
 		return Flip{}, false
 	}
-	interval := t.Check.Interval
-	jitter := time.Duration(p.opt.Rand.Int64N(int64(max(interval/5, 1)))) - interval/10
 	flipped := !r.local && !errors.Is(r.err, ErrNoResult) && t.add(r.err)
 	t.isEarly = false
-	t.due = t.NextProbe(&t.Check, time.Now(), r.started.Add(interval+jitter))
+	t.due = t.NextProbe(&t.Check, time.Now(), p.nextTurn(r.started, t.Check.Interval, clock))
 	heap.Push(&p.queue, t)
 	return Flip{Key: t.Key, Health: t.health(), Err: r.err}, flipped
+}
+
+// maxOnTicks is the most targets whose probes share wake-ups. More would delay other work when they start together.
+const maxOnTicks = 1000
+
+// nextTurn returns the time one interval after a probe's start, give or take 10 %. Waking an idle process costs more than a probe
+// does, so the time is a tick of the replica's clock where that tolerance allows it. The caller holds the lock.
+func (p *Prober) nextTurn(started time.Time, interval time.Duration, clock *wait.Clock) time.Time {
+	jittered := func(spread time.Duration) time.Time {
+		return started.Add(interval + time.Duration(p.opt.Rand.Int64N(int64(max(spread, 1)))) - spread/2)
+	}
+	if spread := interval/5 - wait.Tick; spread >= 0 && len(p.targets) <= maxOnTicks {
+		return clock.NearestTick(jittered(spread))
+	}
+	return jittered(interval / 5)
 }
 
 // add adds the result of a probe, and reports whether that is a [Flip].

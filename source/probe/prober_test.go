@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/test/support/leaks"
 )
 
@@ -221,4 +222,50 @@ func TestAResultForARemovedTargetIsDropped(t *testing.T) {
 			t.Error("a removed endpoint has a health")
 		}
 	})
+}
+
+// Each instant at which probes start wakes the process.
+func TestProbesShareWakeUps(t *testing.T) {
+	const seconds = 100
+	for name, c := range map[string]struct {
+		targets, perSecond     int
+		wantProbes, maxWakeUps int // in a second
+	}{
+		"at the ticks":     {targets: 200, wantProbes: 200, maxWakeUps: 10},
+		"within the limit": {targets: 90, perSecond: 100, wantProbes: 90, maxWakeUps: 10},
+		"above the limit":  {targets: 500, perSecond: 100, wantProbes: 100, maxWakeUps: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var mu sync.Mutex
+				wakeUps, probes := map[time.Time]bool{}, map[string]int{}
+				counted := time.Now().Add(10 * time.Second) // the first probes are spread
+				once := func(_ context.Context, target Target) error {
+					mu.Lock()
+					defer mu.Unlock()
+					if now := time.Now(); now.After(counted) {
+						wakeUps[now] = true
+						probes[target.Endpoint]++
+					}
+					return nil
+				}
+				p := New(Options{
+					Once: once, Flip: func(Flip) {}, PerSecond: c.perSecond, Rand: rand.New(rand.NewPCG(1, 2)), Log: slog.New(slog.DiscardHandler),
+				})
+				p.Replace(targets(c.targets), nil)
+				ctx, cancel := context.WithDeadline(new(wait.Clock).In(t.Context()), counted.Add(seconds*time.Second))
+				defer cancel()
+				_ = p.Run(ctx)
+				if len(wakeUps) > c.maxWakeUps*seconds {
+					t.Errorf("probes started at %d instants in %d s, expected at most %d a second", len(wakeUps), seconds, c.maxWakeUps)
+				}
+				want := c.wantProbes * seconds / c.targets
+				for _, target := range targets(c.targets) {
+					if n := probes[target.Endpoint]; n < want-2 || n > want+2 {
+						t.Fatalf("endpoint %s was probed %d times, expected about %d", target.Endpoint, n, want)
+					}
+				}
+			})
+		})
+	}
 }
