@@ -184,6 +184,19 @@ func (p *Peers) Client(r catalog.Replica) (*grpc.ClientConn, error) {
 	return c, nil
 }
 
+// SortConnectedFirst moves the replicas with an open shared connection to the front. Each further connection would cost its pings.
+func (p *Peers) SortConnectedFirst(replicas []catalog.Replica) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	front := 0
+	for i, r := range replicas {
+		if c := p.clients[clientKey(r)]; c != nil && c.GetState() == connectivity.Ready {
+			replicas[front], replicas[i] = r, replicas[front]
+			front++
+		}
+	}
+}
+
 // CloseDeparted closes the broken connections to replicas that were removed or have moved, which gRPC would keep dialing.
 //
 // A working connection stays, because it may carry a long stream. So does a broken one to a known replica, because it lets calls

@@ -21,7 +21,9 @@ func (r *Rotator) FollowSecrets(ctx context.Context) error {
 			r.Log.Error(message, "error", err)
 		}
 	}
-	for wait.Poll(ctx, 200*time.Millisecond) {
+	changed, unsubscribe := r.Region.Subscribe()
+	defer unsubscribe()
+	for first := true; first || wait.PollIf(ctx, changed, Tick); first = false {
 		secrets := r.Region.Secrets()
 		if err := r.Keystore.Refresh(secrets); err != nil {
 			warn("a secret of the region could not be unsealed", err)

@@ -3,6 +3,7 @@ package rotator
 import (
 	"cmp"
 	"context"
+	"crypto"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/ca/keystore"
@@ -30,7 +32,7 @@ func (r *Rotator) authority() string { return cmp.Or(r.Certs.Plan().Authority, r
 // check reports that.
 func (r *Rotator) report(ctx context.Context) error {
 	authority := r.authority()
-	req, err := r.signedReport()
+	req, isRepeated, err := r.signedReport()
 	if req == nil {
 		return err
 	}
@@ -45,7 +47,14 @@ func (r *Rotator) report(ctx context.Context) error {
 	if _, err := r.Certs.Verifier.VerifyChain(r.Certs.Source.Chain(), time.Now()); err != nil && len(replicas) > 0 {
 		return r.reportUnauthenticated(ctx, replicas[0], req)
 	}
-	answer, err := r.sendReport(ctx, replicas, req)
+	r.Peers.SortConnectedFirst(replicas)
+	var answer *pb.ReportResponse
+	if isRepeated {
+		answer, err = r.sendReport(ctx, replicas, &pb.ReportRequest{Trust: req.GetTrust(), CaSignature: req.GetCaSignature()})
+	}
+	if err == nil && answer.GetProgress() == nil {
+		answer, err = r.sendReport(ctx, replicas, req)
+	}
 	if err != nil {
 		return refusalOnly(enroll.FromStatus(err)) // an unreachable authority region is no error, but a rejected report is
 	}
@@ -66,11 +75,11 @@ func refusalOnly(err error) error {
 	return nil
 }
 
-// signedReport returns nil while the region's CA is not unsealed here.
-func (r *Rotator) signedReport() (req *pb.ReportRequest, err error) {
+// signedReport returns nil while the region's CA is not unsealed here. isRepeated says that the report has been signed before.
+func (r *Rotator) signedReport() (req *pb.ReportRequest, isRepeated bool, err error) {
 	signer, ok := r.Keystore.Signer()
 	if !ok {
-		return nil, nil
+		return nil, false, nil
 	}
 	report := r.gather()
 	report.Signer = signer.Certificate.Raw
@@ -78,20 +87,31 @@ func (r *Rotator) signedReport() (req *pb.ReportRequest, err error) {
 	if next, err := identity.ParseKey(stored.Next); err == nil { // the region has created its next CA key, which needs a certificate
 		report.Round = stored.Round
 		if report.Request, err = identity.NewRequest(next, identity.ID{}, nil, nil); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
-	req = &pb.ReportRequest{Trust: r.Certs.TrustFor(r.leaderTrust.Load())}
+	last := r.lastSigned.Load()
+	isRepeated = last.standsFor(*report)
+	if !isRepeated {
+		if last, err = r.sign(report, signer.Signer()); err != nil {
+			return nil, false, err
+		}
+		r.lastSigned.Store(last)
+	}
+	req = proto.CloneOf(last.request)
+	req.Trust = r.Certs.TrustFor(r.leaderTrust.Load())
+	return req, isRepeated, nil
+}
+
+func (r *Rotator) sign(report *rotation.Report, ca crypto.Signer) (_ *signed, err error) {
+	req := &pb.ReportRequest{}
 	if req.Report, err = json.Marshal(report); err == nil {
-		req.CaSignature, err = identity.RegionReport.Sign(req.GetReport(), signer.Signer())
+		req.CaSignature, err = identity.RegionReport.Sign(req.GetReport(), ca)
 	}
 	if err == nil {
 		req.ReplicaSignature, err = identity.RegionReport.Sign(req.GetReport(), r.Certs.Source.Signer())
 	}
-	if err != nil {
-		return nil, err
-	}
-	return req, nil
+	return &signed{*report, req}, err
 }
 
 func (r *Rotator) gather() *rotation.Report {
@@ -115,12 +135,12 @@ func (r *Rotator) gather() *rotation.Report {
 	return report
 }
 
-// Reported accepts a report from any caller. Its signatures identify the region. An empty report only exchanges trust lists.
+// Reported accepts a report from any caller. Its signatures identify the region. Without them, only trust lists are exchanged.
 func (r *Rotator) Reported(ctx context.Context, req *pb.ReportRequest) (*pb.ReportResponse, error) {
 	r.Certs.Learn(req.GetTrust())
 	plan := r.Certs.Plan()
 	answer := &pb.ReportResponse{Trust: r.Certs.TrustFor(req.GetTrust())}
-	if len(req.GetReport()) == 0 || plan.Authority != r.Members.Self.Region {
+	if len(req.GetReport()) == 0 && len(req.GetCaSignature()) == 0 || plan.Authority != r.Members.Self.Region {
 		return answer, nil
 	}
 	if !r.Region.IsLeader() {
@@ -128,6 +148,11 @@ func (r *Rotator) Reported(ctx context.Context, req *pb.ReportRequest) (*pb.Repo
 			return pb.NewFederationClient(c).Report(ctx, req)
 		})
 		return answer, enroll.FromStatus(err)
+	}
+	if len(req.GetReport()) == 0 {
+		if req = r.repeated(req.GetCaSignature()); req == nil {
+			return answer, nil
+		}
 	}
 	report, err := verify(req, r.Certs.Clock.Now())
 	if err == nil {
@@ -196,6 +221,7 @@ func (r *Rotator) storeReport(report *rotation.Report, req *pb.ReportRequest) er
 		// two cases. Either the report is this replica's own, and it does sign with that key. Or the region has not reported, so the report
 		// displaces no recent one that was signed with the active key.
 		r.reports.put(report.Region, report)
+		r.requests.put(report.Region, req)
 	}
 	return nil
 }

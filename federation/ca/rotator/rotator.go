@@ -48,14 +48,16 @@ type Rotator struct {
 
 	deciding    wait.Mutex // one change of the plan at a time
 	progress    atomic.Pointer[pb.RotationProgress]
+	lastSigned  atomic.Pointer[signed]
 	leaderTrust atomic.Pointer[pb.SignedTrust] // from the last response of the leader or of the authority region
 
 	mu sync.Mutex
 	// candidates are the recipients of replicas that are about to become voters.
 	candidates   map[string]time.Time
-	acks         recent[rotation.Ack]     // by replica
-	reports      recent[*rotation.Report] // by region
-	unregistered recent[bool]             // by region
+	acks         recent[rotation.Ack]      // by replica
+	reports      recent[*rotation.Report]  // by region
+	requests     recent[*pb.ReportRequest] // that carried the reports
+	unregistered recent[bool]              // by region
 	leadsSince   time.Time
 	gossipWaits  []rotation.Wait
 }

@@ -223,7 +223,7 @@ type ReportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Trust *SignedTrust           `protobuf:"bytes,1,opt,name=trust,proto3" json:"trust,omitempty"`
 	// A rotation.Report as JSON, signed with the key of the region's CA and with the replica's.
-	// It is empty when only the trust is passed on.
+	// If it is empty, ca_signature repeats the report that had it. Without both, only the trust is passed on.
 	Report           []byte `protobuf:"bytes,2,opt,name=report,proto3" json:"report,omitempty"`
 	CaSignature      []byte `protobuf:"bytes,3,opt,name=ca_signature,json=caSignature,proto3" json:"ca_signature,omitempty"`
 	ReplicaSignature []byte `protobuf:"bytes,4,opt,name=replica_signature,json=replicaSignature,proto3" json:"replica_signature,omitempty"`
