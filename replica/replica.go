@@ -97,7 +97,9 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, pod *Pod, process Pr
 	if err := cfg.Validate(); err != nil {
 		return fmt.Errorf("configuration: %w", err)
 	}
-	return keepRunning(ctx, cfg, log, pod, process, interfaces.Look)
+	var machine interfaces.Cache
+	defer machine.Close()
+	return keepRunning(ctx, cfg, log, pod, process, machine.Look)
 }
 
 // keepRunning runs the replica, and restarts it when the machine's address changes, because the listeners and

@@ -55,9 +55,10 @@ type Tracker struct {
 	Bound []net.Addr                         // the addresses at which the replica listens for other replicas
 
 	// These fields are used during startup, and afterwards only by FollowAddress.
-	histories, stored addressHistories // the copy in memory, and the one in the data directory
-	dnsOpenedAt       string           // the address that DNSAddress used; "" if the DNS address is configured
-	slowHosts         map[string]bool  // names whose lookup timed out during the start
+	histories, stored addressHistories    // the copy in memory, and the one in the data directory
+	recordedOn        *interfaces.Machine // the machine for which both are up to date, or nil
+	dnsOpenedAt       string              // the address that DNSAddress used; "" if the DNS address is configured
+	slowHosts         map[string]bool     // names whose lookup timed out during the start
 
 	mu         sync.Mutex
 	lastSeen   interfaces.Machine // the last list of addresses that could be read

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"reflect"
 	"syscall"
 	"time"
 
@@ -39,9 +40,15 @@ func (w *Tracker) LocateSelf() (interfaces.Machine, error) {
 	if err != nil {
 		return m, err
 	}
-	known, err := w.updateHistories(m)
-	if err != nil && w.Log != nil {
-		w.Log.Debug("could not record the interfaces of this replica's addresses", "error", err)
+	known := w.histories
+	if w.recordedOn == nil || !reflect.DeepEqual(*w.recordedOn, m) {
+		w.recordedOn = nil
+		known, err = w.updateHistories(m)
+		if err == nil {
+			w.recordedOn = &m
+		} else if w.Log != nil {
+			w.Log.Debug("could not record the interfaces of this replica's addresses", "error", err)
+		}
 	}
 	w.move(w.Info.Replica, known, m, time.Now())
 	return m, nil
