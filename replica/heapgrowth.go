@@ -18,11 +18,11 @@ const (
 	// minGCPercent is the least growth of a large heap.
 	minGCPercent = 25
 
-	// A burst of work has allocated at least burstBytes. It has ended when less than quietBytes are allocated between two polls.
-	burstBytes = 64 << 20
+	// A replica is quiet if it allocates less than quietBytes between two polls.
 	quietBytes = 1 << 20
-	// releasePause is the least time between two releases of memory. Each forces a collection, as Go does every 2 minutes.
-	releasePause = 2 * time.Minute
+	// Garbage is worth a collection from minGarbage, and from a quarter of the live heap. releasePause is the least time between two.
+	minGarbage   = 2 << 20
+	releasePause = 30 * time.Second
 )
 
 // gcPercent returns by how much the heap may grow between two collections: by 100 % while it is small,
@@ -34,27 +34,27 @@ func gcPercent(live uint64) int {
 	return max(minGCPercent, int(10*largeHeap/live)*10) // largeHeap in percent of live, rounded down to a multiple of 10
 }
 
-// burstDetector finds the end of a burst of work, such as a restart or a resync, so that its memory can be returned to the
-// system. Once the process is idle, Go would not collect the garbage for minutes, and would then keep the freed memory.
-type burstDetector struct {
+// releaser decides when a quiet replica returns memory to the system. Go would let the garbage of a start, a resync or mere heartbeats
+// grow as large as the live heap, and would then keep the freed memory. A lower GOGC would prevent that too, but slow down a failover.
+type releaser struct {
 	allocatedAtPoll, allocatedAtRelease uint64 // total bytes, at the last poll and at the last release
 	releasedAt                          time.Time
 }
 
-// releaseDue takes the bytes that the process has allocated in its life, and reports whether to return free memory now.
-func (b *burstDetector) releaseDue(allocated uint64, now time.Time) bool {
-	quiet := allocated-b.allocatedAtPoll < quietBytes
-	b.allocatedAtPoll = allocated
-	hadBurst := allocated-b.allocatedAtRelease >= burstBytes
-	if !quiet || !hadBurst || now.Sub(b.releasedAt) < releasePause {
+// isDue takes the bytes that the process has allocated in its life and those that are live, and reports whether to return memory now.
+func (r *releaser) isDue(allocated, live uint64, now time.Time) bool {
+	quiet := allocated-r.allocatedAtPoll < quietBytes
+	r.allocatedAtPoll = allocated
+	hasGarbage := allocated-r.allocatedAtRelease >= max(minGarbage, live/4)
+	if !quiet || !hasGarbage || now.Sub(r.releasedAt) < releasePause {
 		return false
 	}
-	b.allocatedAtRelease, b.releasedAt = allocated, now
+	r.allocatedAtRelease, r.releasedAt = allocated, now
 	return true
 }
 
-// limitHeapGrowth trades CPU time for memory in a replica with a very large catalog, and returns memory to the system after
-// a burst of work. It does nothing if the operator has configured the collector.
+// limitHeapGrowth trades CPU time for memory in a replica with a very large catalog, and returns memory to the system while
+// the replica is quiet. It does nothing if the operator has configured the collector.
 func limitHeapGrowth(ctx context.Context) error {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return nil
@@ -68,11 +68,12 @@ func limitHeapGrowth(ctx context.Context) error {
 	}
 	defer set(defaultGCPercent)
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
-	var bursts burstDetector
+	var release releaser
 	for wait.Poll(ctx, time.Second) {
 		metrics.Read(samples)
-		set(gcPercent(samples[0].Value.Uint64()))
-		if bursts.releaseDue(samples[1].Value.Uint64(), time.Now()) {
+		live := samples[0].Value.Uint64()
+		set(gcPercent(live))
+		if release.isDue(samples[1].Value.Uint64(), live, time.Now()) {
 			debug.FreeOSMemory()
 		}
 	}

@@ -15,10 +15,9 @@ func TestGCPercent(t *testing.T) {
 	}
 }
 
-// After a burst of work that allocates 64 MiB or more, the replica returns free memory to the operating system. It waits for a poll
-// that finds under 1 MiB of new allocations, and releases at most once in releasePause. Each step allocates and then polls.
-func TestMemoryIsReleasedOnceAfterABurst(t *testing.T) {
-	var work burstDetector
+// A quiet replica with 40 MiB of live data returns memory once it has 10 MiB of garbage. Each step allocates and then polls.
+func TestReleaserWaitsForGarbageAndQuiet(t *testing.T) {
+	var release releaser
 	var allocated uint64
 	now := time.Now()
 	for _, step := range []struct {
@@ -27,21 +26,22 @@ func TestMemoryIsReleasedOnceAfterABurst(t *testing.T) {
 		kibibytes uint64
 		want      bool
 	}{
-		{what: "a small start", after: time.Second, kibibytes: 20 << 10, want: false},
+		{what: "a small start", after: time.Second, kibibytes: 8 << 10, want: false},
 		{what: "rest after it", after: time.Second, kibibytes: 100, want: false},
 		{what: "a burst", after: time.Second, kibibytes: 100 << 10, want: false},
 		{what: "its tail", after: time.Second, kibibytes: 2 << 10, want: false},
 		{what: "rest after it", after: time.Second, kibibytes: 100, want: true},
 		{what: "more rest", after: time.Hour, kibibytes: 100, want: false},
-		{what: "a second burst", after: time.Second, kibibytes: 100 << 10, want: false},
-		{what: "rest after it", after: time.Second, kibibytes: 100, want: true},
-		{what: "a third burst at once", after: time.Second, kibibytes: 100 << 10, want: false},
+		{what: "a little work", after: time.Second, kibibytes: 9 << 10, want: false},
+		{what: "rest after it", after: time.Second, kibibytes: 100, want: false},
+		{what: "the garbage of that rest", after: time.Second, kibibytes: 900, want: true},
+		{what: "another burst at once", after: time.Second, kibibytes: 100 << 10, want: false},
 		{what: "rest within the pause", after: time.Second, kibibytes: 100, want: false},
 		{what: "rest after the pause", after: releasePause, kibibytes: 100, want: true},
 	} {
 		now = now.Add(step.after)
 		allocated += step.kibibytes << 10
-		if got := work.releaseDue(allocated, now); got != step.want {
+		if got := release.isDue(allocated, 40<<20, now); got != step.want {
 			t.Errorf("%s, at %d KiB: got %t, want %t", step.what, allocated>>10, got, step.want)
 		}
 	}
