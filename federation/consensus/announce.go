@@ -156,14 +156,14 @@ func (r *Region) HasHungDisk(name string) bool {
 // Hear records a replica's announcement, and returns the region's progress.
 func (r *Region) Hear(ctx context.Context, name string, applied uint64) *pb.AnnounceResponse {
 	r.noteApplied(name, applied, len(metadata.ValueFromIncomingContext(ctx, diskHungKey)) > 0)
-	stats := r.Stats()
 	// Only a replica that is following Raft can tell that the caller is not a member. One that has just
 	// started knows no members.
-	_, led := r.Leader()
-	known := !led || r.Registered(name) || slices.ContainsFunc(stats.Servers, func(s state.Server) bool { return catalog.ReplicaName(s.ID) == name })
-	return &pb.AnnounceResponse{
-		Leader: stats.Leader, Epoch: stats.Version.Epoch, CommitIndex: stats.CommitIndex, Time: timestamppb.Now(), Unknown: !known,
-	}
+	leader, led := r.Leader()
+	isCaller := func(s state.Server) bool { return catalog.ReplicaName(s.ID) == name }
+	known := !led || r.Registered(name) || slices.ContainsFunc(r.Servers(), isCaller)
+	answer := &pb.AnnounceResponse{Leader: leader, CommitIndex: r.CommitIndex(), Time: timestamppb.Now(), Unknown: !known}
+	r.Read(func(s *state.State) { answer.Epoch = s.Version().Epoch })
+	return answer
 }
 
 // isUnknown reports whether the answers to an announcement, by Raft ID, say that the caller is no member. The leader decides if it has

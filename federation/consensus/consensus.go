@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -40,6 +41,8 @@ type Region struct {
 	confirmed       time.Time // see [Region.Confirmed]
 
 	freshness freshness
+	// notedAt are the conditions at which Raft last had the addresses noted. The pointer changes whenever a replica does.
+	notedAt atomic.Pointer[catalog.Conditions]
 	// catalogLoaded is closed once the catalog has the replicas' addresses; nil if it always had.
 	catalogLoaded chan struct{}
 }

@@ -135,7 +135,10 @@ func (r *Region) addressOf(raftID string, node *state.Node) (string, bool) {
 	if r.catalogLoaded != nil {
 		<-r.catalogLoaded
 	}
-	r.NoteAddresses()
+	if conditions := r.members.Catalog.Conditions(); r.notedAt.Load() != conditions {
+		r.NoteAddresses()
+		r.notedAt.Store(conditions)
+	}
 	r.mu.Lock()
 	address, ok := r.reached[raftID]
 	r.mu.Unlock()

@@ -5,8 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/federator/federator/catalog"
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/catalog"
 )
 
 // Server is a member of the Raft configuration.
@@ -60,6 +61,9 @@ func (n *Node) Stats() Stats {
 
 // AppliedIndex returns [Stats].Applied, without the cost of the other figures.
 func (n *Node) AppliedIndex() uint64 { return n.raft.AppliedIndex() }
+
+// CommitIndex returns [Stats].CommitIndex, without the cost of the other figures.
+func (n *Node) CommitIndex() uint64 { return n.raft.CommitIndex() }
 
 // Health returns the current problems of this replica's Raft: a halt, a full, failing, hung or slow disk,
 // a missing epoch, or no leader.

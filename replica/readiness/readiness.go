@@ -144,7 +144,11 @@ func (r *Readiness) Report(ctx context.Context, waiting func([]string)) error {
 			waiting(now)
 			previous = now
 		}
-		if !wait.Poll(ctx, 100*time.Millisecond) {
+		every := wait.Tick
+		if len(previous) == 0 { // nobody waits for a replica that is ready
+			every = time.Second
+		}
+		if !wait.Poll(ctx, every) {
 			return nil
 		}
 	}

@@ -166,7 +166,10 @@ func (p *Port) Replicas() []netip.Addr {
 }
 
 func (p *Port) followRegion(ctx context.Context, missing []string) error {
-	for wait.Poll(ctx, followEvery) {
+	watch := p.Catalog.Watch()
+	defer watch.Close()
+	for wait.PollIf(ctx, watch.Changed(), followEvery) {
+		watch.Take()
 		missing = p.updateFacts(missing)
 	}
 	return nil

@@ -13,23 +13,30 @@ import (
 // scheduler's nanosecond counters, because clock ticks are too coarse for an idle process.
 func CPUTime(tb testing.TB, pid int) time.Duration {
 	tb.Helper()
+	ran, _ := scheduled(tb, pid)
+	return ran
+}
+
+// scheduled returns for how long and how often the current threads of a process have run.
+func scheduled(tb testing.TB, pid int) (total time.Duration, count int64) {
+	tb.Helper()
 	paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
 	if len(paths) == 0 {
 		tb.Fatalf("no /proc/%d/task/*/schedstat: the process has ended, or this is not Linux", pid)
 	}
-	var total time.Duration
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			continue // the thread has just ended
 		}
-		var ran int64
-		if _, err := fmt.Sscan(string(text), &ran); err != nil {
+		var ran, waited, times int64
+		if _, err := fmt.Sscan(string(text), &ran, &waited, &times); err != nil {
 			tb.Fatalf("%s: %v", path, err)
 		}
 		total += time.Duration(ran)
+		count += times
 	}
-	return total
+	return total, count
 }
 
 // Memory returns the current and the highest resident memory of a process, in bytes.

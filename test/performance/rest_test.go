@@ -29,9 +29,21 @@ func TestPerformanceRegionAtRest(t *testing.T) {
 	result.Require(t)
 	f := threeAndOne(t)
 	time.Sleep(result.Size(15*time.Second, 0)) // the work that follows a join
+	runs := func() (sum int64) {
+		for _, r := range f.Replicas("west") {
+			_, count := scheduled(t, r.PID())
+			sum += count
+		}
+		return sum
+	}
+	began, before := time.Now(), runs()
 	result.Record(t, result.Row{
 		Table: "idle", What: "Share of one core that the three replicas of a region use together", Unit: result.Percent,
 		Value: shareOfCore(t, f.Replicas("west"), result.Size(time.Minute, 500*time.Millisecond)), Max: 3,
+	})
+	result.Record(t, result.Row{
+		Table: "idle", What: "Times in a second that one of them is scheduled", Max: 100,
+		Value: float64(runs()-before) / time.Since(began).Seconds() / float64(len(f.Replicas("west"))),
 	})
 	for _, r := range f.Replicas("west") {
 		(&Agent{Replica: r, Fleet: f}).ProfileCPU("rest-"+r.Name, 30*time.Second)()

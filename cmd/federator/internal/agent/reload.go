@@ -27,15 +27,16 @@ type reloader struct {
 // new configurations through the returned value.
 func (r *reloader) follow(ctx context.Context, manager *systemd.Manager) replica.Process {
 	r.reloads = make(chan replica.Config, 1)
+	retry := time.NewTimer(time.Second)
 	logError := func(err error) {
 		if err != nil {
 			r.log.Debug("cannot notify the service manager", "error", err)
+			retry.Reset(time.Second)
 		}
 	}
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // never reset, so that SIGHUP cannot interrupt a shutdown
 	go func() {
-		retry := time.NewTicker(time.Second)
 		defer retry.Stop()
 		for {
 			select {
