@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 )
 
 // The kinds of access policies. Like [KindMTLS] they are accepted from every region: a region that
@@ -52,11 +53,11 @@ func accessOrigin(k ObjectKey) (o traffic.Origin, ok bool) {
 	return o, ok
 }
 
-// noteAccess adds the access policies and the clusters' mTLS policies to cond. cond must already have the defaults, and the mTLS
-// policies that admins wrote with the command line.
-func (c *Catalog) noteAccess(objects []*Object, cond *Conditions) {
+// noteAccess adds the access policies to cond, which must already have the defaults. withMTLS is true if cond has a new map of mTLS
+// policies, with only those that admins wrote with the command line. Those of the clusters are then added to it.
+func (c *Catalog) noteAccess(cond *Conditions, withMTLS bool) {
 	next := accessStore{decoded: map[objectVersionKey]*access.Object{}, set: c.access.set}
-	for _, o := range objects {
+	for _, o := range lists.FlatMap([]ObjectKind{KindAccessPolicy, KindClusterAccessPolicy, KindClusterMTLS}, c.objects.ofKind) {
 		origin, ok := accessOrigin(o.ObjectKey)
 		if !ok || o.Deleted {
 			continue
@@ -73,7 +74,7 @@ func (c *Catalog) noteAccess(objects []*Object, cond *Conditions) {
 			continue
 		}
 		next.inEffect = append(next.inEffect, decoded)
-		if decoded.MTLS != nil && decoded.MTLS.Required {
+		if withMTLS && decoded.MTLS != nil && decoded.MTLS.Required {
 			cond.requireMTLS(origin.Namespace+"/"+origin.Name, decoded.MTLS)
 		}
 	}

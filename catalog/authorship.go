@@ -137,29 +137,35 @@ func (a *acceptedObjects) signs(region string) bool {
 func (c *Catalog) Void() (void []*Object) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if c.records.regions[c.region] == nil {
-		return nil
-	}
 	a := &c.objects
 	signsAgain := map[string]bool{}
-	for k, r := range c.records.regions[c.region].byKind[RecordObject] {
-		o, writer := r.Object, r.Object.Version.Region
+	for k := range a.unsettled {
+		o := c.records.regions[c.region].object(k)
+		if o == nil {
+			continue
+		}
+		writer := o.Version.Region
 		// A local copy that is newer than the effective object has been rejected: had it been accepted, it would be that object.
 		rejected := a.wouldChangeWinner(o)
-		if o.Deleted && a.awaitsSignature(c.region, o) || a.blocksOlderVersions(c.region, o) {
+		if a.awaitsItsWriter(o) {
 			// A taint invalidates all keys of a region. So records with a valid signature are newer than the taint, and have
 			// every genuine version from before it, or a later one.
 			if _, known := signsAgain[writer]; !known {
 				signsAgain[writer] = a.signs(writer)
 			}
-			atWriter := c.records.regions[writer].record(k)
-			rejected = signsAgain[writer] && (atWriter == nil || o.newer(atWriter.Object))
+			atWriter := c.records.regions[writer].object(k)
+			rejected = signsAgain[writer] && (atWriter == nil || o.newer(atWriter))
 		}
 		if rejected {
 			void = append(void, o)
 		}
 	}
 	return void
+}
+
+// awaitsItsWriter reports whether a local copy lacks a valid signature, and is kept until its writer signs objects again.
+func (a *acceptedObjects) awaitsItsWriter(o *Object) bool {
+	return o.Deleted && a.awaitsSignature(a.records.region, o) || a.blocksOlderVersions(a.records.region, o)
 }
 
 // wouldChangeWinner reports whether accepting a copy would change the effective object, which is the newest accepted copy.
@@ -186,6 +192,6 @@ func (c *Catalog) UnsignedCopies() (all []Copy) {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b Copy) int { return cmp.Or(strings.Compare(a.Holder, b.Holder), a.compare(b.ObjectKey)) })
+	slices.SortFunc(all, func(a, b Copy) int { return cmp.Or(strings.Compare(a.Holder, b.Holder), a.Compare(b.ObjectKey)) })
 	return all
 }

@@ -38,7 +38,7 @@ type Catalog struct {
 	ruleSpecs map[string]ExportRule // the specs from which rules was built
 	cond      *Conditions
 	drills    DrillStore
-	policies  policyStore
+	policies  policyIndex
 	access    accessStore
 	defaults  defaultsStore
 	gateways  gatewayIndex
@@ -48,6 +48,7 @@ type Catalog struct {
 	now       time.Time
 	wallClock wallClock
 	watches   map[*Watch]struct{}
+	journal   journal
 }
 
 // regionState is the latest state that one region published.
@@ -97,6 +98,8 @@ func NewWithDrills(region, authority string, drills DrillStore) *Catalog {
 		refusals:  newRefusals(),
 		rules:     NewExportRules(nil),
 		ruleSpecs: map[string]ExportRule{},
+		cond:      &Conditions{},
+		policies:  newPolicyIndex(),
 		watches:   map[*Watch]struct{}{},
 	}
 	c.objects = acceptedObjects{objects: newObjects(), records: &c.records}

@@ -207,7 +207,7 @@ type effectivePolicy struct {
 func wantInForce(t *testing.T, c *Catalog, want effectivePolicy) {
 	t.Helper()
 	p, name := c.Conditions().Policy(checkout)
-	got := effectivePolicy{Name: name, RegionOrder: p.RegionOrder, Origin: c.Conditions().PolicyOrigins[name]}
+	got := effectivePolicy{Name: name, RegionOrder: p.RegionOrder, Origin: c.Conditions().PolicyOrigins.Get(name)}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatalf("policy of shop/checkout (-want +got):\n%s", diff)
 	}

@@ -72,7 +72,7 @@ func (m *composer) serve(d *dirty, rules *ExportRules, cond *Conditions, now, wa
 		}
 	}
 	evacuationsChanged := m.updateEvacuations(d)
-	holdsChanged := m.updateFailback(d)
+	holdsChanged := m.updateFailback(d, before)
 	for name := range d.services {
 		// Start with the current version's endpoints. Add routes, a running rollout, the primary, demand, evacuations and holds.
 		routed := m.withTraffic(name, m.stableService(name))
@@ -90,6 +90,10 @@ func (m *composer) changedBackends(d *dirty, before *Conditions) []ServiceName {
 		return nil
 	}
 	names := slices.Collect(maps.Keys(d.services))
+	targets, _ := m.cond.Access.ChangedTargets(before.Access) // the clients of a route depend on whom its backends allow
+	for _, target := range targets {
+		names = append(names, ServiceName(target))
+	}
 	if before == m.cond || !d.mtls {
 		return names
 	}

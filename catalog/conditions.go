@@ -4,7 +4,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"time"
 )
 
 // buildConditions derives new [Conditions], the inputs of a resolution other than the service, after the change d. Each note
@@ -20,6 +19,9 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		Networks:      map[string][]ClientPrefix{},
 		ClusterRegion: map[string]string{},
 		Topology:      c.gateways.topology,
+		Policies:      c.cond.Policies,
+		PolicyOrigins: c.cond.PolicyOrigins,
+		Spreads:       c.cond.Spreads,
 	}
 	localities := map[Locality]struct{}{}
 	for region, st := range c.records.regions {
@@ -37,20 +39,18 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 	cond.Reach[c.region] = Reachable
 	cond.Localities = slices.SortedFunc(maps.Keys(localities), Locality.Compare)
 	cond.Distances = c.distances()
-	if d.affectsKinds(KindPolicy, KindClusterPolicy) {
-		c.notePolicies(cond)
-	} else {
-		cond.Policies, cond.PolicyOrigins = c.cond.Policies, c.cond.PolicyOrigins
-		cond.Spreads = c.cond.Spreads
-	}
-	if d.affectsKinds(serverPolicyKinds...) {
+	c.notePolicies(d, cond)
+	cond.MTLS = c.cond.MTLS
+	cond.Access = c.cond.Access
+	cond.Defaults = c.cond.Defaults
+	if d.affectsKinds(mtlsKinds...) {
 		d.mtls = true // tells the later steps of settle that the mTLS policies were rebuilt
+		cond.MTLS = nil
 		c.noteDefaults(cond)
 		c.noteMTLS(cond)
-		c.noteAccess(slices.Concat(c.objects.ofKind(KindAccessPolicy), c.objects.ofKind(KindClusterAccessPolicy), c.objects.ofKind(KindClusterMTLS)), cond)
-	} else {
-		cond.MTLS, cond.Access = c.cond.MTLS, c.cond.Access
-		cond.Defaults = c.cond.Defaults
+	}
+	if d.mtls || d.affectsKinds(KindAccessPolicy, KindClusterAccessPolicy) {
+		c.noteAccess(cond, d.mtls)
 	}
 	c.drills.Apply(slices.Concat(c.objects.ofKind(KindDrill), c.objects.ofKind(KindBallot)), cond, c.now, c.wall())
 	return cond
@@ -83,30 +83,6 @@ func (c *Catalog) takesPrecedence(a, b Locality) bool {
 		return aIsLocal
 	}
 	return a.Compare(b) < 0
-}
-
-func (c *Catalog) notePolicies(cond *Conditions) {
-	policies, fromClusters := c.objects.ofKind(KindPolicy), c.objects.ofKind(KindClusterPolicy)
-	cond.Policies = make(map[string]Policy, len(policies)+len(fromClusters))
-	for _, o := range policies {
-		if o.Deleted {
-			continue
-		}
-		if p := c.objects.policy(o); p != nil {
-			cond.Policies[o.Name] = *p
-		}
-	}
-	c.noteClusterPolicies(fromClusters, cond)
-	for name, p := range cond.Policies {
-		if isTrue(p.Inherit) {
-			cond.Policies[name] = p.Inheriting(cond.Policies[DefaultPolicy])
-		}
-		if p.SpreadWithin != nil {
-			cond.Spreads = append(cond.Spreads, time.Duration(*p.SpreadWithin))
-		}
-	}
-	slices.Sort(cond.Spreads)
-	cond.Spreads = slices.Compact(cond.Spreads)
 }
 
 func (c *Catalog) noteMTLS(cond *Conditions) {

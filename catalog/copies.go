@@ -30,6 +30,41 @@ func (a *acceptedObjects) noteCopy(holder string, key RecordKey, old, next *Reco
 	d.objects[o.ObjectKey] = struct{}{}
 }
 
+// noteUnsettled keeps the set of the objects about which the regions do not agree: another region has a copy that the local region
+// lacks, or the local copy may have to be dropped. Once a write has spread, its object leaves the set again. So the leader, which
+// looks for such objects after every write, need not compare all of them.
+func (a *acceptedObjects) noteUnsettled(d *dirty) {
+	if len(a.unsettled) == 0 && len(d.copies) > 0 {
+		a.unsettled = map[ObjectKey]struct{}{} // a loop over the old map would take as long as when it was largest
+	}
+	for k := range d.copies {
+		own := a.records.regions[a.records.region].object(k)
+		isUnsettled := own != nil && (own.newer(a.find(k)) || a.awaitsItsWriter(own))
+		for _, st := range a.records.regions {
+			o := st.object(k)
+			isUnsettled = isUnsettled || o != nil && !o.isStoredAs(own)
+		}
+		if isUnsettled {
+			a.unsettled[k] = struct{}{}
+		} else {
+			delete(a.unsettled, k)
+		}
+	}
+}
+
+// object returns a region's copy of an object, or nil. st may be nil.
+func (st *regionState) object(k ObjectKey) *Object {
+	if r := st.record(key(RecordObject, k.String())); r != nil {
+		return r.Object
+	}
+	return nil
+}
+
+// isStoredAs reports whether a local copy, which may be nil, has the version and the signature of o.
+func (o *Object) isStoredAs(local *Object) bool {
+	return local != nil && local.Version == o.Version && local.Signature.Equal(o.Signature)
+}
+
 // UnadoptedObjects returns the holder region's objects that the local region has not stored ("adopted") in the same version and with
 // the same signature, ordered by key. local is the version of the local Raft state. If the catalog is not at that version, it cannot
 // tell what is stored, and returns all of the holder's objects.
@@ -40,16 +75,30 @@ func (c *Catalog) UnadoptedObjects(holder string, local Version) (objects []Obje
 	if remote == nil {
 		return nil
 	}
-	var stored map[RecordKey]*Record
 	if own := c.records.regions[c.region]; own != nil && own.version == local {
-		stored = own.byKind[RecordObject]
-	}
-	for k, r := range remote.byKind[RecordObject] {
-		adopted := stored[k]
-		if adopted == nil || adopted.Object.Version != r.Object.Version || !adopted.Object.Signature.Equal(r.Object.Signature) {
+		for k := range c.objects.unsettled {
+			if o := remote.object(k); o != nil && !o.isStoredAs(own.object(k)) {
+				objects = append(objects, *o)
+			}
+		}
+	} else {
+		for _, r := range remote.byKind[RecordObject] {
 			objects = append(objects, *r.Object)
 		}
 	}
-	slices.SortFunc(objects, func(a, b Object) int { return a.compare(b.ObjectKey) })
+	slices.SortFunc(objects, func(a, b Object) int { return a.Compare(b.ObjectKey) })
 	return objects
+}
+
+// RejectedOwn returns the local region's copies that are newer than the version in effect, ordered by key.
+func (c *Catalog) RejectedOwn() (rejected []*Object) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for k := range c.objects.unsettled {
+		if o := c.records.regions[c.region].object(k); o != nil && o.newer(c.objects.find(k)) {
+			rejected = append(rejected, o)
+		}
+	}
+	slices.SortFunc(rejected, CompareObjects)
+	return rejected
 }

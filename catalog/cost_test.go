@@ -54,6 +54,12 @@ func (c *sizedCatalog) upsert(records ...Record) {
 	}
 }
 
+// write stores the next version of an object.
+func (c *sizedCatalog) write(r Record) {
+	r.Object.Version.Generation = c.sequence
+	c.upsert(r)
+}
+
 // changeHealth gossips a health change, and confirms it.
 func (c *sizedCatalog) changeHealth() {
 	version := HealthVersion{Epoch: 1, Tenure: 1, Seq: c.sequence}
@@ -79,7 +85,13 @@ var sizedOperations = map[string]func(*sizedCatalog){
 		c.SetReachability(Reachability{}, t0)
 	},
 	"unrelated object": func(c *sizedCatalog) { c.upsert(jsonRecord(string(KindGate), "gate", Gate{})) },
-	"advance":          func(c *sizedCatalog) { c.Advance(t0) },
+	"policy": func(c *sizedCatalog) {
+		c.write(jsonRecord(string(KindPolicy), sizedName(0).String(), Policy{OverprovisioningPercent: 100 + uint32(c.sequence)}))
+	},
+	"cluster's policy": func(c *sizedCatalog) {
+		c.write(jsonRecord(string(KindClusterPolicy), "e0/shop/other", ClusterPolicy{Service: "other", CreatedAt: t0.Add(time.Duration(c.sequence))}))
+	},
+	"advance": func(c *sizedCatalog) { c.Advance(t0) },
 }
 
 // A small change must allocate about as much in a catalog that is 50 times as large. The margin allows for noise.
@@ -91,6 +103,19 @@ func TestAllocationsDoNotGrowWithTheCatalog(t *testing.T) {
 		if got := testing.AllocsPerRun(20, func() { operation(large) }); got > 1.2*base+5 {
 			t.Errorf("%s: %v allocations among 500 services and policies, %v among 10", name, got, base)
 		}
+	}
+}
+
+// A reader that is further behind than the journal reaches gets all objects, and one that is not gets only the changes.
+func TestJournalIsLimited(t *testing.T) {
+	c := newSizedCatalog(t, catalogSize{clusters: 1, policies: maxNoted})
+	first := c.ObjectsSince(ObjectRevision{})
+	sizedOperations["policy"](c)
+	if got := c.ObjectsSince(first.Revision); got.All || got.Conditions || len(got.Keys) != 1 || len(got.Winners) != 1 {
+		t.Errorf("after one write the journal has %d keys (all: %t, conditions: %t)", len(got.Keys), got.All, got.Conditions)
+	}
+	if got := c.ObjectsSince(ObjectRevision{}); !got.All || len(got.Winners) != 2*maxNoted || len(c.journal.keys) > maxNoted {
+		t.Errorf("a new reader gets %d objects (all: %t), and the journal keeps %d keys", len(got.Winners), got.All, len(c.journal.keys))
 	}
 }
 

@@ -9,9 +9,9 @@ import (
 	"github.com/federator/federator/catalog/policy/traffic"
 )
 
-// serverPolicyKinds are those from which the conditions get their mTLS policies, access policies and defaults.
-var serverPolicyKinds = func() []ObjectKind {
-	kinds := []ObjectKind{KindMTLS, KindClusterMTLS, KindAccessPolicy, KindClusterAccessPolicy}
+// mtlsKinds are those from which the conditions get their mTLS policies and defaults.
+var mtlsKinds = func() []ObjectKind {
+	kinds := []ObjectKind{KindMTLS, KindClusterMTLS}
 	for _, kind := range defaults.StoredKinds() {
 		kinds = append(kinds, ObjectKind(kind))
 	}

@@ -85,14 +85,24 @@ type failbackIndex struct {
 	due time.Time
 }
 
-// updateFailback reports whether the holds of any service may have changed.
-func (m *composer) updateFailback(d *dirty) bool {
+// updateFailback marks the services whose own policy may have changed their holds. It reports whether the holds of any
+// service may have changed. before are the previous conditions.
+func (m *composer) updateFailback(d *dirty, before *Conditions) bool {
 	index := &m.failback
 	hadFailures := len(index.failures) > 0
 	holdExpired := !index.due.IsZero() && !m.wall.Before(index.due)
+	defaultChanged := false
+	if hadFailures {
+		for written := range m.cond.Policies.Changed(before.Policies) {
+			defaultChanged = defaultChanged || written == DefaultPolicy
+			if name, err := ParseServiceName(written); err == nil {
+				d.services[name] = struct{}{}
+			}
+		}
+	}
 	if d.affectsKinds(KindFailures, KindFailbackRelease) {
 		m.readFailback()
-	} else if !d.affectsKinds(KindPolicy, KindClusterPolicy) && !holdExpired {
+	} else if !defaultChanged && !holdExpired {
 		return false
 	}
 	index.due = time.Time{} // holdsOf sets it again

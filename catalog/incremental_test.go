@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/internal/persistent"
 )
 
 // randomWriter makes random changes to the catalog of region west, which is also the authority.
@@ -41,7 +42,7 @@ func (w *randomWriter) health() map[string]Health {
 
 func (w *randomWriter) record(region string) Record {
 	w.sequence++
-	switch k := w.setKey(); w.IntN(8) {
+	switch k := w.setKey(); w.IntN(9) {
 	case 0:
 		return Record{Health: &HealthTable{SetKey: k, Health: w.health()}}
 	case 1:
@@ -57,7 +58,7 @@ func (w *randomWriter) record(region string) Record {
 		return Record{
 			Region: &Region{Name: oneOf(w, randomRegions...), Epoch: 1 + w.Uint64N(2), Clusters: clusters, Removed: w.IntN(4) == 0},
 		}
-	case 3, 4:
+	case 3, 4, 5:
 		r := w.object(k)
 		r.Object.Version = ObjectVersion{Generation: w.sequence, Region: oneOf(w, region, region, "south")}
 		r.Object.Deleted = w.IntN(4) == 0
@@ -71,9 +72,16 @@ func (w *randomWriter) record(region string) Record {
 
 func (w *randomWriter) object(k SetKey) Record {
 	name, policy := k.Service.String(), Policy{OverprovisioningPercent: 100 + uint32(w.sequence)}
+	defaults := Policy{RegionOrder: []string{oneOf(w, randomRegions...)}, SpreadWithin: oneOf(w, nil, new(Duration(time.Second)))}
+	policy.Inherit = oneOf(w, nil, new(true))
+	policy.SingleWriter = w.IntN(4) == 0
+	policy.SpreadWithin = oneOf(w, nil, new(Duration(time.Millisecond)))
 	return oneOf(w,
 		jsonRecord(string(KindPolicy), name, policy),
+		jsonRecord(string(KindPolicy), DefaultPolicy, defaults),
 		jsonRecord(string(KindClusterPolicy), k.String(), ClusterPolicy{Service: k.Service.Name, Policy: policy}),
+		jsonRecord(string(KindClusterPolicy), k.String(), ClusterPolicy{Service: oneOf(w, randomServices...).Name, Policy: policy}),
+		jsonRecord(string(KindAccessPolicy), name, access.Policy{DefaultDeny: true}),
 		jsonRecord(string(KindMTLS), name, MTLS{Ports: []uint16{oneOf[uint16](w, 80, 81)}}),
 		jsonRecord(string(KindOperator), "admin", Operator{}),
 		jsonRecord(string(KindEvacuation), "east", RegionEvacuation{Region: "east", Started: w.now, Duration: Duration(time.Minute)}),
@@ -159,6 +167,9 @@ type catalogView struct {
 	Digests    []HealthDigest
 	Pending    map[string]int
 	Places     string
+	Standings  []PolicyStanding
+	Living     int
+	Unsettled  []ObjectKey
 }
 
 func viewOf(c *Catalog) catalogView {
@@ -170,6 +181,9 @@ func viewOf(c *Catalog) catalogView {
 		c.HealthDigests(),
 		map[string]int{},
 		fmt.Sprint(c.services.byCluster),
+		slices.Concat(c.ClusterPolicies()),
+		c.CountObjects(func(ObjectKind) bool { return true }),
+		slices.SortedFunc(maps.Keys(c.objects.unsettled), ObjectKey.Compare),
 	}
 	for _, s := range c.Services() {
 		v.Services[s.Name] = s
@@ -186,6 +200,10 @@ func rebuildEverything(c *Catalog, now time.Time) {
 	d.conditions = true
 	d.everyObject = true
 	d.rules = true
+	c.cond = &Conditions{}
+	c.policies = newPolicyIndex()
+	c.objects.unsettled = nil
+	c.composer.primaries.policies = persistent.Subset[Policy]{}
 	c.services.byCluster = servicesByCluster{}
 	c.services.ordered.Store(nil)
 	for name, e := range c.services.entries {
@@ -201,6 +219,12 @@ func rebuildEverything(c *Catalog, now time.Time) {
 	c.settle(d)
 }
 
+// withChanges returns the objects that a reader of the journal has after some changes.
+func withChanges(objects []*Object, changes ObjectChanges) []*Object {
+	isListed := func(o *Object) bool { return changes.All || slices.Contains(changes.Keys, o.ObjectKey) }
+	return slices.SortedFunc(slices.Values(append(slices.DeleteFunc(slices.Clone(objects), isListed), changes.Winners...)), CompareObjects)
+}
+
 // The catalog rebuilds only what a change affects. After each random change, the watch must report everything that differs, and
 // the result must equal a rebuild from scratch.
 func TestIncrementalUpdatesEqualAFullRebuild(t *testing.T) {
@@ -211,6 +235,7 @@ func TestIncrementalUpdatesEqualAFullRebuild(t *testing.T) {
 		watch, before := w.c.Watch(), viewOf(w.c)
 		for step := range 100 {
 			watch.Take()
+			revision := w.c.ObjectsSince(ObjectRevision{}).Revision
 			w.change(t)
 			w.c.Advance(w.now) // only Advance expires a gossiped health change, even one that was already old when it arrived
 			got, reported := viewOf(w.c), watch.Take()
@@ -221,6 +246,9 @@ func TestIncrementalUpdatesEqualAFullRebuild(t *testing.T) {
 			}
 			if !reported.Conditions && !reflect.DeepEqual(got.Conditions, before.Conditions) {
 				t.Fatalf("seed %d, step %d: the watch did not report the change of the conditions", seed, step)
+			}
+			if listed := w.c.ObjectsSince(revision); !slices.Equal(withChanges(before.Objects, listed), got.Objects) {
+				t.Fatalf("seed %d, step %d: the journal lists only %v", seed, step, listed.Keys)
 			}
 			rebuildEverything(w.c, w.now)
 			rebuilt := viewOf(w.c)

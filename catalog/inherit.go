@@ -90,7 +90,8 @@ func (p Policy) Inheriting(from Policy) Policy {
 
 // RegionLimitOf returns the name of the policy from which a policy has its failoverRegions.
 func (c *Conditions) RegionLimitOf(policy string) string {
-	if p := c.Policies[policy]; isTrue(p.Inherit) && slices.Equal(p.FailoverRegions, c.Policies[DefaultPolicy].FailoverRegions) {
+	p, defaults := c.Policies.Get(policy), c.Policies.Get(DefaultPolicy)
+	if isTrue(p.Inherit) && slices.Equal(p.FailoverRegions, defaults.FailoverRegions) {
 		return DefaultPolicy
 	}
 	return policy

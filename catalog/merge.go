@@ -22,12 +22,14 @@ type dirty struct {
 	// objects are the keys of the changed objects. everyObject is set when the trust in a region may have changed.
 	objects     map[ObjectKey]struct{}
 	everyObject bool
+	// copies has those keys, and the keys of the objects whose copy in some region has changed without an effect.
+	copies map[ObjectKey]struct{}
 	// signatures is set when a copy of an object got another signature. That rebuilds nothing, but wakes the watchers.
 	signatures bool
 }
 
 func newDirty() *dirty {
-	return &dirty{services: map[ServiceName]struct{}{}, objects: map[ObjectKey]struct{}{}}
+	return &dirty{services: map[ServiceName]struct{}{}, objects: map[ObjectKey]struct{}{}, copies: map[ObjectKey]struct{}{}}
 }
 
 // affectsConditions reports whether the conditions must be rebuilt. Routes, grants and traffic policies affect only services.
@@ -77,6 +79,7 @@ func (c *Catalog) replace(region string, k RecordKey, old, next *Record, d *dirt
 		o := cmp.Or(next, old).Object
 		isLocalRegionTrust := region == c.region && o.ObjectKey == ObjectKey{KindRegionTrust, region}
 		d.everyObject = d.everyObject || isLocalRegionTrust
+		d.copies[o.ObjectKey] = struct{}{}
 		c.objects.noteCopy(region, k, old, next, d)
 	default:
 		d.conditions = true
@@ -168,6 +171,8 @@ func (c *Catalog) replaceCluster(region string, old, next *Record, d *dirty) {
 func (c *Catalog) settle(d *dirty) {
 	c.records.moveAuthority(d)
 	c.objects.mergeObjects(d)
+	c.objects.noteUnsettled(d)
+	c.journal.note(d)
 	if d.ownership {
 		c.reindex(d)
 	}

@@ -15,7 +15,8 @@ import (
 // objects caches the winning version of each [Object]: the newest accepted copy that any region holds. A write then has to
 // recompute only one of possibly thousands of winners.
 type objects struct {
-	all      []*Object // ordered by key, with tombstones; the slice is replaced, never modified
+	all      []*Object          // ordered by key, with tombstones
+	living   map[ObjectKind]int // the number of those that are not deleted
 	policies map[*Object]*Policy
 	// distances caches the distances of all regions. It is nil until first used.
 	distances map[string]map[string]time.Duration
@@ -30,10 +31,12 @@ type acceptedObjects struct {
 	objects
 	records *regionRecords
 	signers Signers
+	// unsettled has the few objects that the leader may have to adopt or drop; see [acceptedObjects.noteUnsettled].
+	unsettled map[ObjectKey]struct{}
 }
 
 func newObjects() objects {
-	return objects{policies: map[*Object]*Policy{}, rejected: map[ObjectKey]struct{}{}}
+	return objects{living: map[ObjectKind]int{}, policies: map[*Object]*Policy{}, rejected: map[ObjectKey]struct{}{}}
 }
 
 // Object returns the winning version of an object, also a deleted one; nil if there is none.
@@ -44,15 +47,15 @@ func (c *Catalog) Object(k ObjectKey) *Object {
 }
 
 func (cache *objects) find(k ObjectKey) *Object {
-	if n, found := slices.BinarySearchFunc(cache.all, k, (*Object).compare); found {
+	if n, found := slices.BinarySearchFunc(cache.all, k, (*Object).Compare); found {
 		return cache.all[n]
 	}
 	return nil
 }
 
-// ofKind returns the objects of a kind, ordered by name. The caller must not change the result.
+// ofKind returns the objects of a kind, ordered by name. The caller must neither change the result nor keep it.
 func (cache *objects) ofKind(kind ObjectKind) []*Object {
-	first, _ := slices.BinarySearchFunc(cache.all, ObjectKey{Kind: kind}, (*Object).compare)
+	first, _ := slices.BinarySearchFunc(cache.all, ObjectKey{Kind: kind}, (*Object).Compare)
 	rest := cache.all[first:]
 	n := sort.Search(len(rest), func(i int) bool { return rest[i].Kind != kind })
 	return rest[:n:n]
@@ -65,15 +68,18 @@ func (c *Catalog) Objects(kinds ...ObjectKind) []*Object {
 	if len(kinds) == 0 {
 		return slices.Clone(c.objects.all)
 	}
-	found := lists.FlatMap(kinds, c.objects.ofKind)
-	slices.SortFunc(found, CompareObjects)
-	return found
+	return lists.FlatMap(slices.SortedFunc(slices.Values(kinds), ObjectKind.Compare), c.objects.ofKind)
+}
+
+// Compare orders kinds like the keys of their objects.
+func (k ObjectKind) Compare(other ObjectKind) int {
+	return ObjectKey{Kind: k}.Compare(ObjectKey{Kind: other})
 }
 
 // CompareObjects orders objects by key.
-func CompareObjects(a, b *Object) int { return a.compare(b.ObjectKey) }
+func CompareObjects(a, b *Object) int { return a.Compare(b.ObjectKey) }
 
-// mergeObjects recomputes the winner of each changed object, and merges those into a new sorted list with the unchanged ones.
+// mergeObjects recomputes the winner of each changed object, and puts it into the sorted list.
 func (a *acceptedObjects) mergeObjects(d *dirty) {
 	if d.everyObject { // for example after a change of the signing keys
 		a.objects = newObjects()
@@ -83,29 +89,65 @@ func (a *acceptedObjects) mergeObjects(d *dirty) {
 			}
 		}
 	}
-	if len(d.objects) == 0 {
-		return
-	}
-	written := slices.SortedFunc(maps.Keys(d.objects), ObjectKey.compare)
-	all := make([]*Object, 0, len(a.objects.all)+len(written))
-	rest := a.objects.all
-	for _, k := range written {
+	maps.Copy(d.copies, d.objects)
+	var added []*Object
+	dropped := map[*Object]bool{}
+	for k := range d.objects {
 		if k.Kind == KindDistances {
 			a.objects.distances = nil
 		}
 		d.rules = d.rules || k.Kind == KindExportRule // the export rules must then be reloaded
-		n, found := slices.BinarySearchFunc(rest, k, (*Object).compare)
-		all = append(all, rest[:n]...)
-		rest = rest[n:]
+		n, found := slices.BinarySearchFunc(a.all, k, (*Object).Compare)
 		if found {
-			delete(a.objects.policies, rest[0])
-			rest = rest[1:]
+			delete(a.objects.policies, a.all[n])
+			a.objects.count(a.all[n], -1)
 		}
-		if o := a.winner(k); o != nil {
-			all = append(all, o)
+		o := a.winner(k)
+		a.objects.count(o, 1)
+		switch {
+		case found && o != nil:
+			a.all[n] = o
+		case found:
+			dropped[a.all[n]] = true
+		case o != nil:
+			added = append(added, o)
 		}
 	}
-	a.objects.all = append(all, rest...)
+	if len(dropped) > 0 { // this is rare, because a deletion leaves a tombstone
+		a.all = slices.DeleteFunc(a.all, func(o *Object) bool { return dropped[o] })
+	}
+	a.objects.insert(added)
+}
+
+func (cache *objects) count(o *Object, n int) {
+	if o != nil && !o.Deleted {
+		cache.living[o.Kind] += n
+	}
+}
+
+// CountObjects returns the number of objects that are not deleted, and whose kind passes a test.
+func (c *Catalog) CountObjects(counts func(ObjectKind) bool) (total int) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for kind, n := range c.objects.living {
+		if counts(kind) {
+			total += n
+		}
+	}
+	return total
+}
+
+// insert adds objects with new keys. It works from the end of the list, so that it moves no pointer twice.
+func (cache *objects) insert(added []*Object) {
+	slices.SortFunc(added, CompareObjects)
+	unmoved := cache.all
+	cache.all = append(cache.all, added...)
+	for i, o := range slices.Backward(added) {
+		n, _ := slices.BinarySearchFunc(unmoved, o, CompareObjects)
+		copy(cache.all[n+i+1:], unmoved[n:])
+		cache.all[n+i] = o
+		unmoved = unmoved[:n]
+	}
 }
 
 // winner returns the newest accepted version of an object, or nil. It first tries the copies that need no signature, and then checks
@@ -154,8 +196,11 @@ func (o *Object) newer(other *Object) bool {
 	return other == nil || o.Version.Compare(other.Version) > 0
 }
 
-// policy decodes a policy and caches the result. It returns nil if the spec cannot be decoded.
+// policy decodes a policy and caches the result. It returns nil if o is nil, deleted or unreadable.
 func (cache *objects) policy(o *Object) *Policy {
+	if o == nil || o.Deleted {
+		return nil
+	}
 	p, known := cache.policies[o]
 	if !known {
 		p = new(Policy)
@@ -167,8 +212,8 @@ func (cache *objects) policy(o *Object) *Policy {
 	return p
 }
 
-// compare orders keys like their "kind/name" strings. It builds the strings only if one kind is a prefix of the other.
-func (k ObjectKey) compare(other ObjectKey) int {
+// Compare orders keys like their "kind/name" strings. It builds the strings only if one kind is a prefix of the other.
+func (k ObjectKey) Compare(other ObjectKey) int {
 	if k.Kind == other.Kind {
 		return strings.Compare(k.Name, other.Name)
 	}

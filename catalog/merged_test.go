@@ -73,7 +73,7 @@ func TestObjectWinnersMatchFullScan(t *testing.T) {
 			if o.Kind != KindPolicy {
 				continue
 			}
-			p, known := c.Conditions().Policies[o.Name]
+			p, known := c.Conditions().Policies.Lookup(o.Name)
 			wrongRamp := known && !strings.Contains(string(o.Spec), fmt.Sprintf("%q", time.Duration(*p.Ramp).String()))
 			if known == o.Deleted || wrongRamp {
 				t.Fatalf("seed %d, step %d: expected the policy of %s, found %+v", seed, step, o.Spec, p)

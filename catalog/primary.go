@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/internal/persistent"
 )
 
 // These kinds store which region gets the traffic of a service with [Policy.SingleWriter]. failover/primary writes them.
@@ -189,6 +190,7 @@ type primaryIndex struct {
 	byService map[ServiceName]*Primary
 	names     []ServiceName
 	confirmed Confirmation
+	policies  persistent.Subset[Policy] // those that declare one writer
 }
 
 // updatePrimaries reads the records again, and marks the services whose records have changed.
@@ -197,10 +199,7 @@ func (m *composer) updatePrimaries(d *dirty) {
 		return
 	}
 	before, next := m.primaries.byService, map[ServiceName]*Primary{}
-	for written, policy := range m.cond.Policies {
-		if !policy.SingleWriter {
-			continue
-		}
+	for written := range m.primaries.policies.Update(m.cond.Policies, func(p Policy) bool { return p.SingleWriter }) {
 		if name, err := ParseServiceName(written); err == nil {
 			next[name] = m.readPrimary(name)
 		}

@@ -153,7 +153,12 @@ func (c *Catalog) TrafficStatuses(paths ...string) (all []traffic.Status) {
 		traffic.Origin
 		ref int // the index among the object's parents or targets
 	}
-	hasStatus := map[reference]bool{}
+	expected := 0
+	if len(paths) == 0 {
+		expected = len(c.composer.traffic.decoded)
+	}
+	all = slices.Grow(all, expected)
+	hasStatus := make(map[reference]bool, expected)
 	for _, statuses := range c.composer.traffic.statuses {
 		for _, s := range statuses {
 			if isWanted(s.Origin) {

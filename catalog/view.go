@@ -11,6 +11,7 @@ import (
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/defaults"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/persistent"
 )
 
 // Reach is the reachability of another region from this replica.
@@ -246,9 +247,9 @@ type Conditions struct {
 	// regions publish them; see [Conditions.DistancesFrom].
 	Distances map[string]map[string]time.Duration
 	// Policies by name ("default" or "namespace/name"), with the fields that they inherit.
-	Policies map[string]Policy
+	Policies persistent.Map[Policy]
 	// PolicyOrigins holds the origin of each policy that comes from a cluster.
-	PolicyOrigins map[string]PolicyOrigin
+	PolicyOrigins persistent.Map[PolicyOrigin]
 	// Spreads has the distinct values of [Policy.SpreadWithin], in order. Without any, only the order
 	// of the round-trip times matters.
 	Spreads []time.Duration
@@ -284,7 +285,7 @@ type Conditions struct {
 // the zero Policy. The second result is the policy's name, "" if none applies.
 func (c *Conditions) Policy(name ServiceName) (Policy, string) {
 	for _, n := range []string{name.String(), DefaultPolicy} {
-		if p, ok := c.Policies[n]; ok {
+		if p, ok := c.Policies.Lookup(n); ok {
 			return p, n
 		}
 	}

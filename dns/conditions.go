@@ -2,7 +2,6 @@ package dns
 
 import (
 	"maps"
-	"reflect"
 	"slices"
 	"sync/atomic"
 
@@ -66,7 +65,7 @@ func diffConditions(a, b *catalog.Conditions) (diff conditionsDiff) {
 	if a == b {
 		return diff
 	}
-	for _, policyName := range changedPolicies(a.Policies, b.Policies) {
+	for policyName := range b.Policies.Changed(a.Policies) {
 		if policyName == catalog.DefaultPolicy {
 			diff.defaultPolicy = true
 		} else if name, err := catalog.ParseServiceName(policyName); err == nil {
@@ -78,7 +77,8 @@ func diffConditions(a, b *catalog.Conditions) (diff conditionsDiff) {
 	}
 	diff.exclusions = !follow.SameExclusions(a, b)
 	diff.networks = !slices.Equal(remoteRegions(a.Topology), remoteRegions(b.Topology))
-	diff.everyTable = diff.defaultPolicy || diff.networks || !follow.SameForClients(commonToAllAnswers(a), commonToAllAnswers(b))
+	_, all := follow.Affected(usedByAnswers(a), usedByAnswers(b), follow.SameForClients)
+	diff.everyTable = all || diff.networks
 	return diff
 }
 
@@ -90,34 +90,16 @@ func remoteRegions(t *catalog.Topology) []string {
 	return slices.Sorted(maps.Keys(t.Paths))
 }
 
-// commonToAllAnswers returns the conditions without the policies, and without the fields that DNS does not use.
-func commonToAllAnswers(c *catalog.Conditions) *catalog.Conditions {
-	common := *c
-	common.Policies, common.PolicyOrigins, common.MTLS, common.Access, common.Faults, common.Localities = nil, nil, nil, nil, nil, nil
-	common.Topology = nil
-	common.Defaults = nil
-	return &common
-}
-
-// changedPolicies returns the names of the policies that were added, changed or removed.
-func changedPolicies(a, b map[string]catalog.Policy) (names []string) {
-	if reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer() {
-		return nil // the catalog keeps the map until a policy changes
-	}
-	var before, after catalog.Policy // declared once, because DeepEqual moves them to the heap
-	var known bool
-	for name := range a {
-		before = a[name]
-		if after, known = b[name]; !known || !reflect.DeepEqual(&before, &after) {
-			names = append(names, name)
-		}
-	}
-	for name := range b {
-		if _, known = a[name]; !known {
-			names = append(names, name)
-		}
-	}
-	return names
+// usedByAnswers returns the conditions without the fields that DNS does not use.
+func usedByAnswers(c *catalog.Conditions) *catalog.Conditions {
+	used := *c
+	used.MTLS = nil
+	used.Access = nil
+	used.Defaults = nil
+	used.Faults = nil
+	used.Localities = nil
+	used.Topology = nil
+	return &used
 }
 
 // withPolicies returns the changed services together with those whose policy has changed.

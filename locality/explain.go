@@ -112,7 +112,7 @@ func (e *explainer) conditions() *catalog.Conditions {
 	return e.res.in.Conditions
 }
 
-func (e *explainer) policy() catalog.Policy { return e.conditions().Policies[e.res.Policy] }
+func (e *explainer) policy() catalog.Policy { return e.conditions().Policies.Get(e.res.Policy) }
 
 func (e *explainer) context() {
 	c := e.conditions()
@@ -141,7 +141,7 @@ func (e *explainer) pinAndIsolation() {
 
 // policyOrigin says which cluster the policy comes from, if it is not an operator's.
 func (e *explainer) policyOrigin() string {
-	o, ok := e.conditions().PolicyOrigins[e.res.Policy]
+	o, ok := e.conditions().PolicyOrigins.Lookup(e.res.Policy)
 	if !ok {
 		return ""
 	}
@@ -182,7 +182,7 @@ func (e *explainer) policySettings() string {
 	if s := p.Safety; s != nil && s.MinEndpointsPercent > 0 {
 		add("at least %d %% of all endpoints serving", s.MinEndpointsPercent)
 	}
-	if _, hasDefault := e.conditions().Policies[catalog.DefaultPolicy]; hasDefault && p.Inherit != nil && *p.Inherit {
+	if _, hasDefault := e.conditions().Policies.Lookup(catalog.DefaultPolicy); hasDefault && p.Inherit != nil && *p.Inherit {
 		add("its unset fields come from policy default")
 	}
 	if len(settings) == 0 {

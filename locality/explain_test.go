@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files in testdata")
@@ -34,8 +35,8 @@ func TestExplain(t *testing.T) {
 		}),
 		"policy-of-a-cluster": func() Input {
 			in := world("eu-central/a h", "us-west/a h").policy(catalog.Policy{RegionOrder: []string{"eu-central"}})
-			for name := range in.Conditions.Policies {
-				in.Conditions.PolicyOrigins = map[string]catalog.PolicyOrigin{name: {Cluster: "us-1", Namespace: "shop", Name: "nearest"}}
+			for name := range in.Conditions.Policies.Keys() {
+				in.Conditions.PolicyOrigins = persistent.Of(map[string]catalog.PolicyOrigin{name: {Cluster: "us-1", Namespace: "shop", Name: "nearest"}})
 			}
 			return in
 		}(),

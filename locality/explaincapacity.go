@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 )
 
 // capacity explains the demand and the capacity of the service, and what they change for this client.
@@ -60,10 +61,10 @@ func (e *explainer) capacity() {
 }
 
 func withoutCapacity(in Input, policyName string) Input {
-	policy := in.Conditions.Policies[policyName]
+	policy := in.Conditions.Policies.Get(policyName)
 	policy.Capacity = nil
 	in.Conditions = new(*in.Conditions)
-	in.Conditions.Policies = map[string]catalog.Policy{policyName: policy}
+	in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{policyName: policy})
 	return in
 }
 

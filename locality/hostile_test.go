@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 )
 
 // Another region can publish a policy without validating it. Resolve must not panic, or give an endpoint more than all
@@ -31,7 +32,7 @@ func TestResolveToleratesInvalidPolicy(t *testing.T) {
 		}
 		p.RegionOrder = append(p.RegionOrder, "", "us-west", "us-west")
 		cond := *in.Conditions
-		cond.Policies = map[string]catalog.Policy{in.Service.Name.String(): p}
+		cond.Policies = persistent.Of(map[string]catalog.Policy{in.Service.Name.String(): p})
 		in.Conditions = &cond
 		res := Resolve(in)
 		checkInvariants(t, in, res)

@@ -193,7 +193,7 @@ func newPlan(in Input) plan {
 	if p.client.Region == "" {
 		p.client = catalog.Locality{Region: p.in.Conditions.Region}
 	}
-	if len(p.in.Conditions.Policies) > 0 {
+	if !p.in.Conditions.Policies.IsEmpty() {
 		p.policy, p.policyName = p.in.Conditions.Policy(p.in.Service.Name)
 	}
 	if p.in.Conditions.Topology != nil {

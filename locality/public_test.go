@@ -12,8 +12,8 @@ import (
 // public makes the service a public host name, whose endpoints are ingress gateways. An empty probe is what earlier releases
 // publish.
 func (in Input) public(probe publiczone.Probe) Input {
-	if policy, ok := in.Conditions.Policies[in.Service.Name.String()]; ok {
-		in.Conditions.Policies[catalog.DefaultPolicy] = policy
+	if policy, ok := in.Conditions.Policies.Lookup(in.Service.Name.String()); ok {
+		in.Conditions.Policies.Set(catalog.DefaultPolicy, policy)
 	}
 	in.Service.Name.Namespace = publiczone.Namespace
 	for _, b := range in.Service.Backends {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 )
 
 // This file is the reference implementation of drills and safety rules. It removes the scope's endpoints from the service,
@@ -78,7 +79,7 @@ func refBlend(in Input, policy catalog.Policy, levels []*refLevel, rest []*refZo
 	if threshold == 0 { // the drill may have turned panic mode off
 		original, _ := c.Policy(in.Service.Name)
 		original.PanicThresholdPercent = new(uint32(0))
-		c.Policies = map[string]catalog.Policy{checkout.String(): original}
+		c.Policies = persistent.Of(map[string]catalog.Policy{checkout.String(): original})
 	}
 	undrilled.Conditions = &c
 	keep, _ := keptShare.Float64()

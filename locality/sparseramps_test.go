@@ -10,6 +10,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/test/support/testcatalog"
 )
 
@@ -53,11 +54,11 @@ func randomRampConditions(r *rand.Rand) *catalog.Conditions {
 	case 1:
 		c.Isolated = true
 	case 3:
-		c.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: {Weights: map[string]uint32{region: 0}}}
+		c.Policies = persistent.Of(map[string]catalog.Policy{catalog.DefaultPolicy: {Weights: map[string]uint32{region: 0}}})
 	case 4:
-		c.Policies = map[string]catalog.Policy{rampedName.String(): {FailoverRegions: []string{region}}}
+		c.Policies = persistent.Of(map[string]catalog.Policy{rampedName.String(): {FailoverRegions: []string{region}}})
 	case 5:
-		c.Policies = map[string]catalog.Policy{rampedName.String(): {Ramp: new(catalog.Duration(time.Duration(r.IntN(3)) * time.Second))}}
+		c.Policies = persistent.Of(map[string]catalog.Policy{rampedName.String(): {Ramp: new(catalog.Duration(time.Duration(r.IntN(3)) * time.Second))}})
 	case 6, 7, 8:
 		c.Topology = &catalog.Topology{
 			Region:   "r0",

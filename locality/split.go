@@ -203,7 +203,7 @@ func (s *splitter) divide(m *mixer, split *traffic.Split, backends []*backend, o
 	setAchievedShares(backends, stable)
 	for _, b := range backends {
 		// A backend that takes over another's share also takes over its declared demand.
-		if b.Achieved > b.Configured && s.in.Conditions.Policies[b.res.Policy].Capacity != nil {
+		if b.Achieved > b.Configured && s.in.Conditions.Policies.Get(b.res.Policy).Capacity != nil {
 			resolve(b, b.Achieved)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 )
 
 var checkout = catalog.ServiceName{Namespace: "shop", Name: "checkout"}
@@ -75,7 +76,7 @@ func (in Input) distances(from, to string) Input {
 }
 
 func (in Input) policy(p catalog.Policy) Input {
-	in.Conditions.Policies = map[string]catalog.Policy{"shop/checkout": p}
+	in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"shop/checkout": p})
 	return in
 }
 

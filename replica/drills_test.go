@@ -235,7 +235,7 @@ func (fed threeRegions) refuse(t *testbed) {
 	}
 	for _, a := range fed.all() {
 		await.True(t, waitTimeout, a.info.Replica.Region+" knows the policy", func() bool {
-			safety := a.catalog.Conditions().Policies[catalog.DefaultPolicy].Safety
+			safety := a.catalog.Conditions().Policies.Get(catalog.DefaultPolicy).Safety
 			return safety != nil && safety.MinRegions == 3
 		})
 	}

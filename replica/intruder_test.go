@@ -237,7 +237,7 @@ func TestIntruder(t *testing.T) {
 		// The last two steps show what even an untrusted region can still do.
 		t.step("steers-traffic", func(t *testbed) {
 			south.putObject(t, policyKey("checkout"), `{"regionOrder":["south"]}`, west)
-			if order := west.catalog.Conditions().Policies["shop/checkout"].RegionOrder; len(order) != 1 {
+			if order := west.catalog.Conditions().Policies.Get("shop/checkout").RegionOrder; len(order) != 1 {
 				t.Errorf("expected its policy in force, found %v", order)
 			}
 		})

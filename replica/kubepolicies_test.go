@@ -107,7 +107,7 @@ func TestPoliciesOfDeletedClusterAreDeleted(t *testing.T) {
 		must.OK(t, putPolicy(ctx, first.Replica, origin, policy, catalog.ObjectVersion{}))
 		expectInForce := func(want bool) {
 			must.OK(t, f.retry(func() error {
-				if _, inForce := first.catalog.Conditions().Policies["shop/web"]; inForce != want {
+				if _, inForce := first.catalog.Conditions().Policies.Lookup("shop/web"); inForce != want {
 					return fmt.Errorf("the policy is in force: %t", inForce)
 				}
 				return nil

@@ -49,7 +49,7 @@ func (r *Replica) lead(ctx context.Context) {
 		CleanUpAfter: time.Duration(r.cfg.Raft.DeadServerAfter),
 	}
 	wg.Go(func() { _ = r.region.MaintainVoters(ctx, voters) })
-	tasks := r.leaderTasks(revision, inputs)
+	tasks := r.leaderTasks(inputs)
 	for _, f := range r.features {
 		tasks = append(tasks, f.Tasks...)
 		if f.Lead != nil {
@@ -66,7 +66,7 @@ func (r *Replica) lead(ctx context.Context) {
 
 // leaderTasks returns the leader's tasks that belong to no feature. An object is what "federator apply" stores, such as a route.
 // Visiting all objects is expensive, so onChange and OnlyAfterChange skip a task while its inputs stay the same.
-func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInputs) []feature.Task {
+func (r *Replica) leaderTasks(inputs func() objectInputs) []feature.Task {
 	reconciler := r.objectReconciler()
 	foreignBundles := &federatedbundles.Fetcher{Members: r.members, Region: r.region, Certs: r.certs, Log: r.log}
 	machines := &takeback.Restorer{Region: r.region, Members: r.members, Peers: r.peers, Applied: r.applied, Probe: r.leases.Probe, Log: r.log}
@@ -86,7 +86,7 @@ func (r *Replica) leaderTasks(revision *objectRevision, inputs func() objectInpu
 	return []feature.Task{
 		{Name: "copy the objects of other regions", Every: taskEvery, Do: onChange(inputs, reconciler.Adopt)},
 		{Name: "make every object writable", Every: taskEvery, Do: r.clock.Guard(reconciler.AllowAnyTime)},
-		{Name: "sign the region's objects", Every: objects.SignEvery, Do: reconciler.Sign(revision.current)},
+		{Name: "sign the region's objects", Every: objects.SignEvery, Do: reconciler.Sign()},
 		{Name: "drop objects that are no longer trusted", Every: taskEvery, OnlyAfterChange: true, Do: reconciler.DropUntrusted},
 		{Name: "drop expired tombstones", Every: objects.ExpireEvery, Do: r.clock.Guard(reconciler.Expire)},
 		{Name: "publish the latencies to other regions", Every: objects.DistancesEvery, Do: reconciler.PublishDistances()},

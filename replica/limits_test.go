@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -58,7 +59,7 @@ func TestLimitsRefuseOnlyGrowth(t *testing.T) {
 		}
 		mustWrite(t, west, stored)
 		await.True(t, waitTimeout, "the catalog has every policy", func() bool {
-			return len(west.catalog.Conditions().Policies) == len(stored.Objects)
+			return len(slices.Collect(west.catalog.Conditions().Policies.Keys())) == len(stored.Objects)
 		})
 		if !reportsLimit(t, west, "regions of the federation") || !reportsLimit(t, west, "routes and policies of the federation") {
 			t.Error("check does not report both limits")

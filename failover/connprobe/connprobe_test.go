@@ -19,6 +19,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/connprobepb"
+	"github.com/federator/federator/internal/persistent"
 )
 
 var web = catalog.ServiceName{Namespace: "shop", Name: "web"}
@@ -42,10 +43,10 @@ func TestTargetsAreOnlyWhatPlainClientsCanBeSentTo(t *testing.T) {
 	}{
 		"now and after a failover": {func(*catalog.Service, *catalog.Conditions) {}, []string{local, remote}},
 		"it opts out": {func(_ *catalog.Service, c *catalog.Conditions) {
-			c.Policies[web.String()] = catalog.Policy{SkipProbes: new(true)}
+			c.Policies.Set(web.String(), catalog.Policy{SkipProbes: new(true)})
 		}, nil},
 		"a region may not serve": {func(_ *catalog.Service, c *catalog.Conditions) {
-			c.Policies[web.String()] = catalog.Policy{FailoverRegions: []string{"west"}}
+			c.Policies.Set(web.String(), catalog.Policy{FailoverRegions: []string{"west"}})
 		}, []string{local}},
 		"a region is out": {func(_ *catalog.Service, c *catalog.Conditions) { c.Reach["east"] = catalog.Out }, []string{local}},
 		"an unhealthy endpoint": {func(s *catalog.Service, _ *catalog.Conditions) { s.Backends[0].Health[0] = catalog.Unhealthy },
@@ -57,7 +58,7 @@ func TestTargetsAreOnlyWhatPlainClientsCanBeSentTo(t *testing.T) {
 	} {
 		s := &catalog.Service{Name: web, Backends: []catalog.Backend{backend("east", "10.2.0.1"), backend("west", "10.1.0.1")}}
 		conditions := &catalog.Conditions{
-			Region: "west", Policies: map[string]catalog.Policy{}, Reach: map[string]catalog.Reach{"west": catalog.Reachable, "east": catalog.Reachable},
+			Region: "west", Reach: map[string]catalog.Reach{"west": catalog.Reachable, "east": catalog.Reachable},
 		}
 		c.change(s, conditions)
 		var got []string
@@ -102,7 +103,7 @@ func TestServerThatFailsItsTestRequestIsNamed(t *testing.T) {
 		b := backend("west", address.Addr().String())
 		b.Set.Ports[0].Number = address.Port()
 		conditions := &catalog.Conditions{Region: "west", Reach: map[string]catalog.Reach{"west": catalog.Reachable}}
-		conditions.Policies = map[string]catalog.Policy{web.String(): {TestRequest: &catalog.TestRequest{Port: uint32(port), Path: "/"}}}
+		conditions.Policies = persistent.Of(map[string]catalog.Policy{web.String(): {TestRequest: &catalog.TestRequest{Port: uint32(port), Path: "/"}}})
 		v := vantage{catalog.Replica{Region: "west", PeerAddress: "127.0.0.1:7443"}, conditions}
 		report, err := newTrier().try(t.Context(), v, "", nil, v.targets([]*catalog.Service{{Name: web, Backends: []catalog.Backend{b}}}))
 		if err != nil {

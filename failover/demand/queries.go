@@ -15,6 +15,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/arrivalspb"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/telemetry/arrivals"
@@ -31,6 +32,8 @@ const (
 // queries takes the demand of a region's unreported clients from Prometheus. It runs on the leader.
 type queries struct {
 	Config
+	policies persistent.Subset[catalog.Policy] // those with a query; only [queries.due] uses it
+
 	mu        sync.Mutex
 	byService map[catalog.ServiceName]*query
 }
@@ -92,10 +95,8 @@ func (q *queries) run(ctx context.Context) {
 // due follows the policies, and returns the queries to ask now.
 func (q *queries) due() map[catalog.ServiceName]*query {
 	wanted := map[catalog.ServiceName]catalog.LoadQuery{}
-	for policyName, policy := range q.Catalog.Conditions().Policies {
-		if policy.Capacity == nil || policy.Capacity.Load == nil {
-			continue
-		}
+	hasQuery := func(p catalog.Policy) bool { return p.Capacity != nil && p.Capacity.Load != nil }
+	for policyName, policy := range q.policies.Update(q.Catalog.Conditions().Policies, hasQuery) {
 		if name, err := catalog.ParseServiceName(policyName); err == nil && slices.Contains(servingRegions(q.Catalog.Service(name)), q.Region) {
 			wanted[name] = *policy.Capacity.Load
 		}

@@ -3,7 +3,6 @@ package demand
 import (
 	"context"
 	"iter"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/demandpb"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/peering/exchange"
 	"github.com/federator/federator/telemetry/arrivals"
@@ -147,13 +147,10 @@ func (x *Service) GetPublished(_ context.Context, cursor *demandpb.Cursor) (*dem
 func (x *Service) run(ctx context.Context) error {
 	var readers exchange.Pollers
 	defer readers.Wait()
-	var policies map[string]catalog.Policy
+	var policies persistent.Subset[catalog.Policy]
+	declaresCapacity := func(p catalog.Policy) bool { return p.Capacity != nil }
 	for ctx.Err() == nil {
-		// The catalog keeps the map until a policy changes.
-		if next := x.Catalog.Conditions().Policies; reflect.ValueOf(next).UnsafePointer() != reflect.ValueOf(policies).UnsafePointer() {
-			policies = next
-			x.needed.Store(declaresCapacity(policies))
-		}
+		x.needed.Store(len(policies.Update(x.Catalog.Conditions().Policies, declaresCapacity)) > 0)
 		var regions []string
 		if x.needed.Load() {
 			regions = append([]string{x.Region}, x.Members.Others()...)
@@ -173,15 +170,6 @@ func (x *Service) run(ctx context.Context) error {
 		wait.Poll(ctx, pollEvery) // the readers wake up at the same time
 	}
 	return nil
-}
-
-func declaresCapacity(policies map[string]catalog.Policy) bool {
-	for _, p := range policies {
-		if p.Capacity != nil {
-			return true
-		}
-	}
-	return false
 }
 
 // read copies the publication of a region until ctx ends. It finds the leader by asking each replica.

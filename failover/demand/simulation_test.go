@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/test/support/suite"
 )
@@ -121,7 +122,7 @@ func (s *simulation) resolve() {
 		shares := map[string]float64{}
 		for _, p := range locality.Resolve(locality.Input{
 			Service:    &catalog.Service{Name: checkout, Backends: backends, Demand: r.demand},
-			Conditions: &catalog.Conditions{Region: r.name, Policies: map[string]catalog.Policy{checkout.String(): s.policy}},
+			Conditions: &catalog.Conditions{Region: r.name, Policies: persistent.Of(map[string]catalog.Policy{checkout.String(): s.policy})},
 		}).Priorities {
 			shares[p.Localities[0].Region] = float64(p.Localities[0].Weight) / locality.Unit
 		}

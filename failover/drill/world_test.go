@@ -22,7 +22,6 @@ func newWorld(services ...*catalog.Service) World {
 	w.Conditions = &catalog.Conditions{
 		Region:        "us-west",
 		Reach:         map[string]catalog.Reach{},
-		Policies:      map[string]catalog.Policy{},
 		RTT:           map[string]time.Duration{"eu-central": 80 * time.Millisecond, "asia-east": 120 * time.Millisecond},
 		ClusterRegion: map[string]string{},
 	}
@@ -82,7 +81,7 @@ func evacuation(scope string) catalog.Drill {
 }
 
 func (w World) policy(name string, p catalog.Policy) World {
-	w.Conditions.Policies[name] = p
+	w.Conditions.Policies.Set(name, p)
 	return w
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/federator/federator/failover/ledger"
 	"github.com/federator/federator/failover/outside"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/internal/persistent"
 )
 
 func TestLedgerHasTheTrafficThatADrillCannotMove(t *testing.T) {
@@ -41,7 +42,7 @@ func TestLedgerHasTheTrafficThatADrillCannotMove(t *testing.T) {
 			Services: []*catalog.Service{{Name: web, Backends: []catalog.Backend{backend}}},
 			Conditions: &catalog.Conditions{
 				Reach:    map[string]catalog.Reach{"west": catalog.Reachable},
-				Policies: map[string]catalog.Policy{web.String(): {OutsideTraffic: c.provider}},
+				Policies: persistent.Of(map[string]catalog.Policy{web.String(): {OutsideTraffic: c.provider}}),
 			},
 		}
 		d := &catalog.Drill{Scope: catalog.Scope{Region: "west", Zone: c.zone}, Shape: catalog.Shape{Hold: catalog.Duration(c.hold)}}

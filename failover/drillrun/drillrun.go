@@ -296,7 +296,8 @@ func (r *Runner) RetireDrills(ctx context.Context) error {
 		return nil
 	}
 	var errs []error
-	for _, key := range retired(r.Catalog.Objects(), r.World(r.Catalog.Now()), about.Authority) {
+	objects := r.Catalog.Objects(append([]catalog.ObjectKind{catalog.KindDrill}, regionalKinds...)...)
+	for _, key := range retired(objects, r.World(r.Catalog.Now()), about.Authority) {
 		_, err := r.Region.Propose(ctx, r.Region.Meta(), &state.PutObject{ObjectKey: key, Deleted: true})
 		if err != nil && !errors.Is(err, state.ErrNotFound) {
 			errs = append(errs, err)

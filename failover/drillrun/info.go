@@ -123,8 +123,8 @@ func describeIgnored(spared map[string][]string) string {
 // policiesByGate returns the policies that name each gate.
 func policiesByGate(c *catalog.Conditions) map[string][]string {
 	out := map[string][]string{}
-	for _, policy := range slices.Sorted(maps.Keys(c.Policies)) {
-		if safety := c.Policies[policy].Safety; safety != nil {
+	for _, policy := range slices.Sorted(c.Policies.Keys()) {
+		if safety := c.Policies.Get(policy).Safety; safety != nil {
 			for _, gate := range safety.Gates {
 				out[gate] = append(out[gate], policy)
 			}

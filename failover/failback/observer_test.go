@@ -12,6 +12,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
+	"github.com/federator/federator/internal/persistent"
 )
 
 var (
@@ -129,7 +130,7 @@ func TestObserverMarksAPrimaryThatTheStandbyHasReplaced(t *testing.T) {
 			if i < 2 {
 				cond.Reach["east"] = catalog.Out
 			}
-			cond.Policies = map[string]catalog.Policy{checkout.String(): policy}
+			cond.Policies = persistent.Of(map[string]catalog.Policy{checkout.String(): policy})
 			s := inEastA(tt.primary[i])
 			s.Backends = append(s.Backends, inEastA(tt.standby[i]).Backends[0])
 			s.Backends[1].Region = "west"

@@ -2,6 +2,7 @@ package failback
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/internal/api/evacuationpb"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/internal/wait"
 )
 
@@ -52,6 +54,9 @@ type leader struct {
 	present            map[catalog.ServiceName]bool
 	reviewed, written  time.Time
 	dirty, hasFailback bool
+	// policies are those of the last round.
+	policies     persistent.Map[catalog.Policy]
+	withFailback persistent.Subset[catalog.Policy]
 }
 
 // Lead runs until ctx ends. It must run on the region's leader only.
@@ -89,9 +94,9 @@ func (r *Runner) stored() (o *catalog.Object) {
 // observe applies a change of the catalog to the observer.
 func (l *leader) observe(ch catalog.Changes, now time.Time) {
 	cond := l.Catalog.Conditions()
-	if ch.All || ch.Conditions {
-		l.hasFailback = slices.ContainsFunc(slices.Collect(maps.Values(cond.Policies)), func(p catalog.Policy) bool { return p.Failback != nil })
-	}
+	changedPolicies := cond.Policies.Changed(l.policies)
+	l.policies = cond.Policies
+	l.hasFailback = len(l.withFailback.Update(cond.Policies, func(p catalog.Policy) bool { return p.Failback != nil })) > 0
 	l.dirty = l.dirty || len(l.failures) > 0
 	if !l.hasFailback {
 		if l.present != nil || len(l.failures) > 0 {
@@ -111,8 +116,8 @@ func (l *leader) observe(ch catalog.Changes, now time.Time) {
 		for _, s := range l.Catalog.Services() {
 			names = append(names, s.Name)
 		}
-	} else if ch.Conditions {
-		names = append(names, l.withNewFailback(cond)...)
+	} else {
+		names = append(names, l.unobserved(changedPolicies)...)
 	}
 	if review || ch.Conditions {
 		names = slices.AppendSeq(names, maps.Keys(l.failures))
@@ -128,26 +133,19 @@ func (l *leader) observe(ch catalog.Changes, now time.Time) {
 	l.dirty = l.dirty || len(l.failures) > 0
 }
 
-// withNewFailback returns the services that are not observed yet, and whose policy has a failback.
-func (l *leader) withNewFailback(cond *catalog.Conditions) (names []catalog.ServiceName) {
-	add := func(name catalog.ServiceName) {
-		if _, observed := l.serving[name]; !observed && l.present[name] {
+// unobserved returns the services that are not observed yet, and to which one of some policies may apply.
+func (l *leader) unobserved(policies iter.Seq[string]) (names []catalog.ServiceName) {
+	for written := range policies {
+		if written == catalog.DefaultPolicy {
+			names = slices.AppendSeq(names, maps.Keys(l.present))
+		} else if name, _ := catalog.ParseServiceName(written); l.present[name] {
 			names = append(names, name)
 		}
 	}
-	if cond.Policies[catalog.DefaultPolicy].Failback != nil {
-		for name := range l.present {
-			add(name)
-		}
-		return names
-	}
-	for written, policy := range cond.Policies {
-		if policy.Failback != nil {
-			name, _ := catalog.ParseServiceName(written)
-			add(name)
-		}
-	}
-	return names
+	return slices.DeleteFunc(names, func(name catalog.ServiceName) bool {
+		_, observed := l.serving[name]
+		return observed
+	})
 }
 
 func (l *leader) observeNamed(name catalog.ServiceName, cond *catalog.Conditions, isFirst bool, now time.Time) {
@@ -215,8 +213,8 @@ func (r *Runner) deleteOldReleases(ctx context.Context) error {
 		if r.Catalog.Now().Sub(time.Unix(0, o.Version.HLC)) < 24*time.Hour {
 			return false
 		}
-		return !slices.ContainsFunc(r.Catalog.Objects(), func(record *catalog.Object) bool {
-			return record.Kind == catalog.KindFailures && slices.ContainsFunc(catalog.ReadFailures(record).Failures, func(f catalog.Failure) bool {
+		return !slices.ContainsFunc(r.Catalog.Objects(catalog.KindFailures), func(record *catalog.Object) bool {
+			return slices.ContainsFunc(catalog.ReadFailures(record).Failures, func(f catalog.Failure) bool {
 				return release.Covers(release.Scope.Service, record.Name, f)
 			})
 		})

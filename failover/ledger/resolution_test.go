@@ -87,9 +87,9 @@ func TestTestRequestsDoNotStandInForLostLoad(t *testing.T) {
 		w := NewWatch(scope, times, services[:1], nil)
 		for now := range hold {
 			look := d.look(now)
-			policy := look.Conditions.Policies[web.String()]
+			policy := look.Conditions.Policies.Get(web.String())
 			policy.TestRequest = &catalog.TestRequest{Port: 80, Path: c.path}
-			look.Conditions.Policies[web.String()] = policy
+			look.Conditions.Policies.Set(web.String(), policy)
 			w.Note(look, services)
 		}
 		w.NoteTest(web, true)

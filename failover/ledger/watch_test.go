@@ -14,6 +14,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/telemetry/arrivals"
 	"github.com/federator/federator/telemetry/endpointhistory"
 )
@@ -159,10 +160,10 @@ func (d drill) world() (services []*catalog.Service, c *catalog.Conditions, scop
 	slices.SortFunc(services, func(a, b *catalog.Service) int { return b.Name.Compare(a.Name) })
 	c = &catalog.Conditions{Reach: map[string]catalog.Reach{"west": catalog.Reachable, "east": catalog.Reachable}}
 	if d.hasQuery {
-		c.Policies = map[string]catalog.Policy{web.String(): {Capacity: &catalog.Capacity{Load: &catalog.LoadQuery{}}}}
+		c.Policies = persistent.Of(map[string]catalog.Policy{web.String(): {Capacity: &catalog.Capacity{Load: &catalog.LoadQuery{}}}})
 	}
 	if d.ignored != nil {
-		c.Policies = map[string]catalog.Policy{web.String(): {IgnoreCallers: d.ignored}}
+		c.Policies = persistent.Of(map[string]catalog.Policy{web.String(): {IgnoreCallers: d.ignored}})
 	}
 	scope = catalog.Scope{Region: "west", Service: web}
 	if d.isRegion {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/locality"
 )
 
@@ -13,7 +14,7 @@ const defaultProviderDelay = 150 * time.Second
 
 // SettingsOf returns nil unless a service has opted in. The default policy cannot opt in for it.
 func SettingsOf(c *catalog.Conditions, name catalog.ServiceName) *catalog.OutsideTraffic {
-	return c.Policies[name.String()].OutsideTraffic
+	return c.Policies.Get(name.String()).OutsideTraffic
 }
 
 // ProviderDelay returns how long the provider needs to move the users.
@@ -83,7 +84,7 @@ func standingOf(s *catalog.Service, c *catalog.Conditions, region string) standi
 		// also oscillate, because the demand leaves with the users. So only the other causes count.
 		policy.Weights = nil
 		policy.Capacity = nil
-		flat.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: policy}
+		flat.Policies = persistent.Of(map[string]catalog.Policy{catalog.DefaultPolicy: policy})
 		plain := *s
 		if slices.ContainsFunc(res.Ignored, func(o locality.Omission) bool { return o.Cause == locality.Held }) {
 			plain.Holds = nil // the capacity needs the held locality

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/test/support/testcatalog"
 )
@@ -26,7 +27,7 @@ func newFixture() *fixture {
 	f := &fixture{service: &catalog.Service{Name: web}, conditions: &catalog.Conditions{
 		Region:   "us",
 		Reach:    map[string]catalog.Reach{},
-		Policies: map[string]catalog.Policy{web.String(): {OutsideTraffic: &catalog.OutsideTraffic{}}},
+		Policies: persistent.Of(map[string]catalog.Policy{web.String(): {OutsideTraffic: &catalog.OutsideTraffic{}}}),
 	}}
 	for _, region := range []string{"asia", "eu", "us"} {
 		f.conditions.Reach[region] = catalog.Reachable
@@ -67,9 +68,9 @@ func (f *fixture) drill(scope catalog.Scope, percent uint32) {
 }
 
 func (f *fixture) editPolicy(edit func(*catalog.Policy)) {
-	policy := f.conditions.Policies[web.String()]
+	policy := f.conditions.Policies.Get(web.String())
 	edit(&policy)
-	f.conditions.Policies[web.String()] = policy
+	f.conditions.Policies.Set(web.String(), policy)
 }
 
 func (f *fixture) leaving() []string {

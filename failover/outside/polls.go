@@ -89,7 +89,7 @@ func PollsOfAll(ctx context.Context, regions []string, pollsOf func(context.Cont
 }
 
 func anyOptedIn(c *catalog.Conditions) bool {
-	for _, policy := range c.Policies {
+	for _, policy := range c.Policies.All() {
 		if policy.OutsideTraffic != nil {
 			return true
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/locality/follow/completeness"
 	"github.com/federator/federator/test/support/await"
 )
@@ -83,7 +84,7 @@ func TestServerAnswersInBothFormsAndCountsThePolls(t *testing.T) {
 		t.Errorf("expected the counts %v, found %v", want, got)
 	}
 
-	f.conditions.Policies = nil
+	f.conditions.Policies = persistent.Map[catalog.Policy]{}
 	expect("after opting out", 404, 404, "not found")
 	if n := len(counted(t, s)); n > 0 {
 		t.Errorf("%d series remain after opting out", n)
@@ -92,7 +93,7 @@ func TestServerAnswersInBothFormsAndCountsThePolls(t *testing.T) {
 
 func TestServerDisclosesNothingElse(t *testing.T) {
 	f := newFixture()
-	f.conditions.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: {OutsideTraffic: &catalog.OutsideTraffic{}}}
+	f.conditions.Policies = persistent.Of(map[string]catalog.Policy{catalog.DefaultPolicy: {OutsideTraffic: &catalog.OutsideTraffic{}}})
 	s := newServer(f, &completeness.State{})
 	if exists, lacking := get(s, "/federator/serve/shop/web"), get(s, "/federator/serve/shop/none"); exists != lacking || exists.status != 404 {
 		t.Errorf("a service that has not opted in gives %v, and an unknown one %v", exists, lacking)

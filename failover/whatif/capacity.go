@@ -7,6 +7,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/locality"
 )
 
@@ -116,7 +117,7 @@ func totalOf(demand []catalog.Demand) (total float64) {
 // withPolicy returns conditions in which every service has one policy.
 func withPolicy(c *catalog.Conditions, policy catalog.Policy) *catalog.Conditions {
 	changed := *c
-	changed.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: policy}
+	changed.Policies = persistent.Of(map[string]catalog.Policy{catalog.DefaultPolicy: policy})
 	return &changed
 }
 

@@ -118,7 +118,7 @@ func TestAnalyzeFindsPanicMode(t *testing.T) {
 			}
 		}
 		w := newWorldOfClusters(s)
-		w.Conditions.Policies["shop/search"] = catalog.Policy{PanicThresholdPercent: new(uint32(50))}
+		w.Conditions.Policies.Set("shop/search", catalog.Policy{PanicThresholdPercent: new(uint32(50))})
 		const want = "it would be in panic mode without cluster us-1, and send up to 75 % of its requests to endpoints that are down"
 		if got := lossOf(w, us1).GetBroken(); len(got) != 1 || got[0].GetCause() != Panic || got[0].GetReason() != want {
 			t.Errorf("%s: expected %q, found %v", source, want, got)
@@ -126,7 +126,7 @@ func TestAnalyzeFindsPanicMode(t *testing.T) {
 		if got := lossOf(w, us2); got.GetVerdict() != Unknown {
 			t.Errorf("%s: without the small cluster: %v", source, got)
 		}
-		w.Conditions.Policies["shop/search"] = catalog.Policy{}
+		w.Conditions.Policies.Set("shop/search", catalog.Policy{})
 		if got := lossOf(w, us1); got.GetVerdict() != Unknown {
 			t.Errorf("%s: without panic mode: %v", source, got)
 		}
@@ -149,7 +149,7 @@ func TestAnalyzeSaysWhatIsAlreadyDown(t *testing.T) {
 			t.Errorf("%s: expected %q, found %q", when, want, got)
 		}
 	}
-	w.Conditions.Policies["shop/cart"] = catalog.Policy{FailoverRegions: []string{"us"}}
+	w.Conditions.Policies.Set("shop/cart", catalog.Policy{FailoverRegions: []string{"us"}})
 	expect("with a region that may not serve")
 	s.Backends[0].Health[0] = catalog.Unhealthy
 	expect("with failed endpoints", "eu")

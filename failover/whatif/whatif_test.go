@@ -20,6 +20,7 @@ import (
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/internal/api/arrivalspb"
 	"github.com/federator/federator/internal/api/whatifpb"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/kinds/egress/gateway"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/signals"
@@ -76,7 +77,7 @@ func newWorld(services ...*catalog.Service) World {
 		Region:    "us",
 		Reach:     map[string]catalog.Reach{"asia": catalog.Reachable, "eu": catalog.Reachable, "us": catalog.Reachable},
 		Distances: map[string]map[string]time.Duration{"us": {"eu": near, "asia": far}, "asia": {"eu": near, "us": far}, "eu": {"us": near, "asia": far}},
-		Policies:  map[string]catalog.Policy{"shop/checkout": {Capacity: capacity}},
+		Policies:  persistent.Of(map[string]catalog.Policy{"shop/checkout": {Capacity: capacity}}),
 	}}
 }
 
@@ -201,7 +202,7 @@ func TestAnalyzeIsOKOnlyIfNothingIsUnknown(t *testing.T) {
 		s.Demand = append(s.Demand, c.demand...)
 		w := newWorld(s)
 		c.capacity.RequestsPerEndpoint = 100
-		w.Conditions.Policies["shop/checkout"] = catalog.Policy{Capacity: &c.capacity}
+		w.Conditions.Policies.Set("shop/checkout", catalog.Policy{Capacity: &c.capacity})
 		if c.change != nil {
 			c.change(&w)
 		}
@@ -312,7 +313,7 @@ func TestBreaksCountsOnlyUsableEndpoints(t *testing.T) {
 	failing := service("cart", sizes{"us": 1, "eu": 1})
 	failing.Backends[0].Health[0] = catalog.Unhealthy
 	w := newWorld(failing, service("search", sizes{"us": 1, "eu": 1}), service("stock", sizes{"us": 1, "asia": 1}))
-	w.Conditions.Policies["shop/search"] = catalog.Policy{FailoverRegions: []string{"us"}}
+	w.Conditions.Policies.Set("shop/search", catalog.Policy{FailoverRegions: []string{"us"}})
 	w.Conditions.Reach["asia"] = catalog.Out
 	breaks := w.Breaks(Outage{{Region: "us"}})
 	if len(breaks) != 3 || breaks[0].Reason() != "it has no usable endpoint outside us" {
@@ -420,7 +421,7 @@ func TestEachVersionHasItsOwnCapacity(t *testing.T) {
 	s.Versions = map[traffic.Target]*catalog.Service{backends[0].Target(): new(*s), backends[1].Target(): v2}
 	s.Traffic = &traffic.Config{Splits: []traffic.Split{{Port: 80, Backends: backends}}}
 	w := newWorld(s)
-	w.Conditions.Policies["shop/checkout"].Capacity.UnreportedDemand = map[string]uint32{"us": 600}
+	w.Conditions.Policies.Get("shop/checkout").Capacity.UnreportedDemand = map[string]uint32{"us": 600}
 
 	if got, want := weakness(s, w.Conditions), "if us is lost, eu would get 300 requests a second, and can serve 100 (300 %)"; got != want {
 		t.Errorf("expected %q, found %q", want, got)
@@ -444,7 +445,7 @@ func largeWorld() World {
 	for i := range 10_000 {
 		s := service(fmt.Sprintf("s%05d", i), places)
 		if i%10 == 0 {
-			w.Conditions.Policies[s.Name.String()] = w.Conditions.Policies["shop/checkout"]
+			w.Conditions.Policies.Set(s.Name.String(), w.Conditions.Policies.Get("shop/checkout"))
 			demanded(s, places)
 		}
 		w.Services = append(w.Services, s)
@@ -469,7 +470,7 @@ func BenchmarkLargeFederation(b *testing.B) {
 
 func TestAnalyzeNamesAServiceThatIsAlreadyDown(t *testing.T) {
 	w := newWorld(service("cart", sizes{"west/a": 2}), service("checkout", sizes{"west/a": 2}))
-	w.Conditions.Policies = map[string]catalog.Policy{"shop/cart": {FailoverRegions: []string{"mars"}}}
+	w.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"shop/cart": {FailoverRegions: []string{"mars"}}})
 	const want = "the verdicts leave out what is already down: shop/cart; see federator check"
 	if got := Analyze(w, Outages(w.Conditions), catalog.ServiceName{}).GetUnknown(); got[0] != want {
 		t.Errorf("the notes are %q, want first %q", got, want)
@@ -499,7 +500,7 @@ func manyRegions(zones int) World {
 		Region:    name(0),
 		Reach:     map[string]catalog.Reach{},
 		Distances: map[string]map[string]time.Duration{},
-		Policies:  map[string]catalog.Policy{catalog.DefaultPolicy: {Capacity: &catalog.Capacity{RequestsPerEndpoint: 100}}},
+		Policies:  persistent.Of(map[string]catalog.Policy{catalog.DefaultPolicy: {Capacity: &catalog.Capacity{RequestsPerEndpoint: 100}}}),
 	}
 	for r := range regions {
 		c.Reach[name(r)] = catalog.Reachable

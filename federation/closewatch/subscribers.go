@@ -6,6 +6,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/locality/follow"
 )
 
 // subscribed has the services that send the traffic of this region's clients to each other region.
@@ -25,17 +26,17 @@ func (w *Watcher) useSubscribed(ctx context.Context) {
 	changes := w.Catalog.Watch()
 	defer changes.Close()
 	var using subscribed
-	var conditions *catalog.Conditions
+	follower := follow.New(w.Catalog, locality.Equivalent)
 	for {
-		changed, latest := changes.Take(), w.Catalog.Conditions()
-		if changed.All || !locality.Equivalent(conditions, latest) {
-			using, changed.Services = subscribed{}, nil
+		changed, all := follower.Take(changes.Take())
+		latest := w.Catalog.Conditions()
+		if all {
+			using, changed = subscribed{}, nil
 			for _, s := range w.Catalog.Services() {
 				using.add(s, latest)
 			}
 		}
-		conditions = latest
-		for _, name := range changed.Services {
+		for _, name := range changed {
 			for _, services := range using {
 				delete(services, name)
 			}

@@ -100,8 +100,8 @@ func Records[Entry any](f *Facts, kind catalog.ObjectKind) (all []Record[Entry])
 func DeleteOwn[Spec any](ctx context.Context, raft Raft, c *catalog.Catalog, kind catalog.ObjectKind, obsolete func(*catalog.Object, *Spec) bool) error {
 	var about state.About
 	raft.Read(func(s *state.State) { about = s.About() })
-	for _, o := range c.Objects() {
-		if o.Kind != kind || o.Deleted || o.Version.Region != about.Region || !MayWrite(about) {
+	for _, o := range c.Objects(kind) {
+		if o.Deleted || o.Version.Region != about.Region || !MayWrite(about) {
 			continue
 		}
 		var spec Spec

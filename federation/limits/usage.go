@@ -21,7 +21,7 @@ type Usage struct {
 // Measure returns the size of the federation in a catalog. regions are its members.
 func Measure(c *catalog.Catalog, regions []string) Usage {
 	conditions := c.Conditions()
-	u := Usage{Regions: len(regions), Clusters: len(conditions.ClusterRegion), Objects: countObjects(c)}
+	u := Usage{Regions: len(regions), Clusters: len(conditions.ClusterRegion), Objects: c.CountObjects(isLimited)}
 	u.Services, u.Endpoints = c.Size()
 	for _, region := range regions {
 		c.Records(region, catalog.RecordReplica, func(*catalog.Record) bool {
@@ -54,20 +54,6 @@ func isLimited(kind catalog.ObjectKind) bool {
 	return isTraffic || kind.Protocol() == raftprotocol.Ingress
 }
 
-func countObjects(c *catalog.Catalog) (n int) {
-	var kind catalog.ObjectKind
-	limited := false
-	for _, o := range c.Objects() { // ordered by kind
-		if o.Kind != kind {
-			kind, limited = o.Kind, isLimited(o.Kind)
-		}
-		if limited && !o.Deleted {
-			n++
-		}
-	}
-	return n
-}
-
 // CheckObjects refuses a command that creates routes or policies beyond the limit. Changes and deletions pass.
 func CheckObjects(c *catalog.Catalog, regions func() []string, cmd state.Command) error {
 	var last *state.PutObject
@@ -86,7 +72,7 @@ func CheckObjects(c *catalog.Catalog, regions func() []string, cmd state.Command
 	if added <= 0 {
 		return nil
 	}
-	if err := Objects(len(regions())).check(countObjects(c), added); err != nil {
+	if err := Objects(len(regions())).check(c.CountObjects(isLimited), added); err != nil {
 		return fmt.Errorf("%s cannot be created: %w", last.ObjectKey, err)
 	}
 	return nil

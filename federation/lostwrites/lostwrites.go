@@ -51,8 +51,10 @@ type Tracker struct {
 	Started time.Time // of this process
 
 	losses auditIndex
-	// judged has the recent writes that have a verdict. Only the leader's task uses it.
-	judged map[write]bool
+	// judged has the recent writes that have a verdict, with the time at which each was replaced. All writes up to revision
+	// have one. Only the leader's task uses these.
+	judged   map[write]time.Time
+	revision catalog.ObjectRevision
 }
 
 // write identifies one version of an object.
@@ -120,9 +122,9 @@ func isForgotten(s *state.State, w write) bool {
 
 // replacedWrites returns the region's writes that were replaced since a time, unless it edited them itself. It leaves out those
 // that made no difference, and the writes of replicas, which write again by themselves.
-func replacedWrites(s *state.State, since time.Time) (replaced []replacedWrite) {
+func replacedWrites(s *state.State, changes catalog.ObjectChanges, since time.Time) (replaced []replacedWrite) {
 	self := s.About().Region
-	for _, current := range s.Objects() {
+	for _, current := range s.ChangedObjects(changes) {
 		for _, old := range s.History(current.ObjectKey) {
 			r := replacedWrite{Overwritten: old, winner: *current}
 			if old.Object.Version.Region != self || old.At.Before(since) || wasEdited(s, r.id()) {
@@ -137,18 +139,31 @@ func replacedWrites(s *state.State, since time.Time) (replaced []replacedWrite) 
 	return replaced
 }
 
+// changes names the objects whose history may have grown. It also grows without a change of the object, when another region
+// has a concurrent version that loses.
+func (t *Tracker) changes() catalog.ObjectChanges {
+	changes := t.Members.Catalog.ObjectsSince(t.revision)
+	for _, o := range t.Members.UnadoptedObjects() {
+		changes.Keys = append(changes.Keys, o.ObjectKey)
+	}
+	slices.SortFunc(changes.Keys, catalog.ObjectKey.Compare)
+	changes.Keys = slices.Compact(changes.Keys)
+	return changes
+}
+
 // judge runs on the leader. It records each replaced write as lost, unless some region knowingly wrote on top of it.
 func (t *Tracker) judge(ctx context.Context) error {
 	now := t.Now()
+	since, changes := now.Add(-judgeWithin), t.changes()
 	var replaced []replacedWrite
-	t.Region.Read(func(s *state.State) { replaced = replacedWrites(s, now.Add(-judgeWithin)) })
-	judged := map[write]bool{} // rebuilt on each run, which drops the writes older than judgeWithin
-	replaced = slices.DeleteFunc(replaced, func(r replacedWrite) bool {
-		judged[r.id()] = t.judged[r.id()]
-		return judged[r.id()]
-	})
-	t.judged = judged
+	t.Region.Read(func(s *state.State) { replaced = replacedWrites(s, changes, since) })
+	if t.judged == nil {
+		t.judged = map[write]time.Time{}
+	}
+	maps.DeleteFunc(t.judged, func(_ write, at time.Time) bool { return at.Before(since) })
+	replaced = slices.DeleteFunc(replaced, func(r replacedWrite) bool { return !t.judged[r.id()].IsZero() })
 	if len(replaced) == 0 {
+		t.revision = changes.Revision
 		return nil
 	}
 	batch := replaced[:min(len(replaced), maxVersions)]
@@ -174,7 +189,7 @@ func (t *Tracker) judge(ctx context.Context) error {
 				return err
 			}
 		}
-		judged[r.id()] = true
+		t.judged[r.id()] = r.At
 	}
 	if len(batch) < len(replaced) {
 		errs = append(errs, errors.New("more writes are waiting"))

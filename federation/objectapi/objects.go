@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -20,9 +21,10 @@ import (
 // All returns the winning version of every object, or of those of some kinds. They include tombstones, and are ordered by key.
 // It merges the region's Raft state, where local writes appear first, with the catalog, which has the writes of other regions.
 func (s *Store) All(kinds ...catalog.ObjectKind) []*catalog.Object {
+	stored := s.mayBeNewerInRaft(kinds)
 	known := s.Catalog.Objects(kinds...)
 	all := make([]*catalog.Object, 0, len(known))
-	for _, o := range s.allInRaft(kinds...) {
+	for _, o := range stored {
 		for len(known) > 0 && catalog.CompareObjects(known[0], o) < 0 {
 			all = append(all, known[0])
 			known = known[1:]
@@ -61,9 +63,21 @@ func Living(objects []*catalog.Object, kind catalog.ObjectKind) []*catalog.Objec
 // NameOf returns the name of an object, for [Page].
 func NameOf(o *catalog.Object) string { return o.Name }
 
-func (s *Store) allInRaft(kinds ...catalog.ObjectKind) (all []*catalog.Object) {
-	s.Raft.Read(func(st *state.State) { all = st.Objects(kinds...) })
-	return all
+// mayBeNewerInRaft returns the region's objects of some kinds, or of all, ordered by key. If the catalog has caught up with Raft,
+// it returns only the few that the catalog has rejected.
+func (s *Store) mayBeNewerInRaft(kinds []catalog.ObjectKind) (stored []*catalog.Object) {
+	known := s.Catalog.Version(s.Self.Region)
+	caughtUp := false
+	s.Raft.Read(func(st *state.State) {
+		if caughtUp = st.Version() == known && known != (catalog.Version{}); !caughtUp {
+			stored = st.Objects(kinds...)
+		}
+	})
+	if !caughtUp {
+		return stored
+	}
+	isOtherKind := func(o *catalog.Object) bool { return len(kinds) > 0 && !slices.Contains(kinds, o.Kind) }
+	return slices.DeleteFunc(s.Catalog.RejectedOwn(), isOtherKind)
 }
 
 func (s *Store) inRaft(key catalog.ObjectKey) (o *catalog.Object) {

@@ -34,10 +34,12 @@ func (d *Reconciler) Adopt(ctx context.Context) (again time.Time, err error) {
 	}
 	last := &state.MergeObjects{Trusted: suspect && heardFromAll}
 	// Objects of newer kinds raise the region's protocol once all its replicas support them. 0 means no change.
-	d.Region.Read(func(s *state.State) { last.Protocol = s.ProtocolDue() })
+	changes := d.Members.Catalog.ObjectsSince(d.protocolChecked)
+	d.Region.Read(func(s *state.State) { last.Protocol = s.ProtocolDue(changes) })
 	if last.Trusted || last.Protocol != 0 {
 		return again, d.Region.Write(ctx, last)
 	}
+	d.protocolChecked = changes.Revision
 	if suspect || refused {
 		again = time.Now() // these wait for a stream or for the clock, so no change of an object would trigger the next run
 	}

@@ -66,8 +66,8 @@ func (d *Reconciler) ForgetDistances(ctx context.Context) error {
 	members := d.Members.Regions()
 	var gone []catalog.ObjectKey
 	d.Region.Read(func(s *state.State) {
-		for _, o := range s.Objects() {
-			if o.Kind == catalog.KindDistances && !o.Deleted && !slices.Contains(members, o.Name) {
+		for _, o := range s.Objects(catalog.KindDistances) {
+			if !o.Deleted && !slices.Contains(members, o.Name) {
 				gone = append(gone, o.ObjectKey)
 			}
 		}

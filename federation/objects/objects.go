@@ -36,6 +36,9 @@ type Reconciler struct {
 	Log *slog.Logger
 	// Copied has the kinds of objects that are copied from Kubernetes clusters. Their names begin with the cluster.
 	Copied map[catalog.ObjectKind]string
+
+	// These are the revisions up to which [Reconciler.Adopt] and [Reconciler.RetirePolicies] have found nothing left to do.
+	protocolChecked, retired catalog.ObjectRevision
 }
 
 // hasSignedVersions reports whether the region may store signatures and drop expired tombstones. Either ends downgrades, so it waits
@@ -49,6 +52,11 @@ func (d *Reconciler) hasSignedVersions() bool {
 func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 	about := d.Region.About()
 	if !feature.MayWrite(about) {
+		return nil
+	}
+	changes := d.Members.Catalog.ObjectsSince(d.retired)
+	if !changes.Conditions && !changes.MayAffect(func(kind catalog.ObjectKind) bool { return d.Copied[kind] != "" }) {
+		d.retired = changes.Revision
 		return nil
 	}
 	members := d.Members.Regions()
@@ -84,6 +92,7 @@ func (d *Reconciler) RetirePolicies(ctx context.Context) error {
 		}
 		d.Log.Info("deleted an object of a removed cluster", "object", o.ObjectKey)
 	}
+	d.retired = changes.Revision
 	return nil
 }
 

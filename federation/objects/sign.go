@@ -16,18 +16,19 @@ import (
 const SignEvery = 200 * time.Millisecond
 
 // Sign returns the leader's task that signs the region's objects with its CA, so that a region which relays them cannot forge
-// them. revision returns a number that changes with every write of an object.
-func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
-	var signedRevision uint64
+// them.
+func (d *Reconciler) Sign() func(context.Context) error {
+	var signedRevision catalog.ObjectRevision
 	var signedKey identity.KeyID
 	return func(ctx context.Context) error {
-		current := revision()
 		ca, ok := d.Signer()
-		if !ok || current == signedRevision && ca.KeyID() == signedKey {
+		if !ok || len(d.Members.Others()) == 0 || !d.hasSignedVersions() { // a lone region signs nothing, since only others verify
 			return nil
 		}
+		changes := d.Members.Catalog.ObjectsSince(signedRevision)
+		changes.All = changes.All || ca.KeyID() != signedKey
 		var signed []catalog.Object
-		for _, o := range d.awaitingSignature(ca) {
+		for _, o := range d.awaitingSignature(ca, changes) {
 			next, err := authorship.Sign(*o, ca)
 			if err != nil {
 				return err
@@ -37,18 +38,16 @@ func (d *Reconciler) Sign(revision func() uint64) func(context.Context) error {
 		if err := d.store(ctx, signed); err != nil {
 			return err
 		}
-		signedRevision, signedKey = current, ca.KeyID()
+		signedRevision = changes.Revision
+		signedKey = ca.KeyID()
 		return nil
 	}
 }
 
-// awaitingSignature returns the region's own objects that its current CA has not signed. Keys are forgotten over the years, so each
-// CA signs them all. In the authority region it also returns the objects of removed regions that have no valid signature.
-func (d *Reconciler) awaitingSignature(ca *identity.Intermediate) (objects []*catalog.Object) {
-	if len(d.Members.Others()) == 0 || !d.hasSignedVersions() { // a lone region signs nothing, since only others verify
-		return nil
-	}
-	d.Region.Read(func(s *state.State) { objects = s.Objects() })
+// awaitingSignature returns the region's own changed objects that its current CA has not signed. Keys are forgotten over the years,
+// so each CA signs them all. In the authority region it also returns the objects of removed regions that have no valid signature.
+func (d *Reconciler) awaitingSignature(ca *identity.Intermediate, changes catalog.ObjectChanges) (objects []*catalog.Object) {
+	d.Region.Read(func(s *state.State) { objects = s.ChangedObjects(changes) })
 	self, keys := d.Members.Self.Region, d.Signers()
 	return slices.DeleteFunc(objects, func(o *catalog.Object) bool {
 		signedHere := o.Signature != nil && bytes.Equal(o.Signature.Key, ca.Certificate.RawSubjectPublicKeyInfo)

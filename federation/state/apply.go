@@ -133,6 +133,9 @@ func (c *change) commit() *catalog.Delta {
 			delta.Upserts = append(delta.Upserts, *r)
 			continue
 		}
+		if o := c.records[key.Kind()][key].Object; o != nil {
+			delete(c.objects[o.Kind], o.Name)
+		}
 		delete(c.records[key.Kind()], key)
 		delete(c.tombstones, key)
 		delta.Deletes = append(delta.Deletes, key)
@@ -152,6 +155,12 @@ func (s *State) store(r catalog.Record) {
 		s.records[key.Kind()] = records
 	}
 	records[key] = r
+	if o := r.Object; o != nil {
+		if s.objects[o.Kind] == nil {
+			s.objects[o.Kind] = map[string]*catalog.Object{}
+		}
+		s.objects[o.Kind][o.Name] = o
+	}
 	if r.Object != nil && r.Object.Deleted {
 		s.tombstones[key] = struct{}{}
 	} else {

@@ -31,13 +31,12 @@ func (m *MergeObjects) requiredProtocol() int {
 //
 // Objects from other regions can be of kinds that an older replica here does not know. The region stores and relays them anyway,
 // and raises its protocol, which rules out a downgrade, only once all its replicas are upgraded.
-func (s *State) ProtocolDue() (due int) {
+func (s *State) ProtocolDue(changes catalog.ObjectChanges) (due int) {
 	supportedByAll := s.CommonProtocol()
 	if s.about.Protocol >= supportedByAll {
 		return 0
 	}
-	for _, r := range s.records[catalog.RecordObject] {
-		o := r.Object
+	for _, o := range s.ChangedObjects(changes) {
 		if required := o.Kind.ProtocolFor(o.Spec); !o.Deleted && required > s.about.Protocol && required <= supportedByAll {
 			due = max(due, required)
 		}

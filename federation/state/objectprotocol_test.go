@@ -25,7 +25,7 @@ func TestStoredRouteRequiresItsProtocolAndADeletionDoesNot(t *testing.T) {
 	self.MaxProtocol = raftprotocol.Traffic
 	f.mustApply(&UpdateReplica{self})
 	// The only route is deleted, so the result is 0: the region need not raise its protocol.
-	if due := f.state.ProtocolDue(); due != 0 {
+	if due := f.state.ProtocolDue(catalog.ObjectChanges{All: true}); due != 0 {
 		t.Errorf("expected no protocol for a deleted route, found %d", due)
 	}
 	f.mustApply(&PutObject{ObjectKey: key, Spec: route.Spec})
@@ -72,8 +72,8 @@ func TestAdoptedAccessPolicyPutsItsProtocolInForce(t *testing.T) {
 		self.MaxProtocol = raftprotocol.Traffic
 		f.mustApply(&UpdateReplica{self})
 		f.mustApply(&MergeObjects{Objects: policy})
-		f.mustApply(&MergeObjects{Protocol: f.state.ProtocolDue()})
-		if found := f.state.About().Protocol; found != raftprotocol.Traffic || f.state.ProtocolDue() != 0 {
+		f.mustApply(&MergeObjects{Protocol: f.state.ProtocolDue(catalog.ObjectChanges{All: true})})
+		if found := f.state.About().Protocol; found != raftprotocol.Traffic || f.state.ProtocolDue(catalog.ObjectChanges{All: true}) != 0 {
 			t.Errorf("adopted before the upgrade: %t; expected protocol %d and nothing more due, found %d",
 				adoptedBeforeUpgrade, raftprotocol.Traffic, found)
 		}

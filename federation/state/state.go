@@ -65,6 +65,8 @@ type State struct {
 	records map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record
 	// tombstones has the keys of the deleted objects in records.
 	tombstones map[catalog.RecordKey]struct{}
+	// objects has the objects in records by kind and name.
+	objects map[catalog.ObjectKind]map[string]*catalog.Object
 
 	history           map[catalog.ObjectKey][]Overwritten
 	droppedTombstones fifo[catalog.ObjectKey, catalog.ObjectVersion] // past deletions, so that old copies cannot revive an object
@@ -106,6 +108,7 @@ func NewState() *State {
 		seen:              newFIFO[string, Result](dedupeLimit),
 
 		tombstones: map[catalog.RecordKey]struct{}{},
+		objects:    map[catalog.ObjectKind]map[string]*catalog.Object{},
 		formerKeys: map[string][]identity.KeyID{},
 	}
 }
@@ -117,6 +120,10 @@ func (s *State) clone() *State {
 	c.records = make(map[catalog.RecordKind]map[catalog.RecordKey]catalog.Record, len(s.records))
 	for kind, records := range s.records {
 		c.records[kind] = maps.Clone(records)
+	}
+	c.objects = make(map[catalog.ObjectKind]map[string]*catalog.Object, len(s.objects))
+	for kind, objects := range s.objects {
+		c.objects[kind] = maps.Clone(objects)
 	}
 	c.tombstones = maps.Clone(s.tombstones)
 	c.history = maps.Clone(s.history)
@@ -190,17 +197,33 @@ func (s *State) Health(key catalog.SetKey) *catalog.HealthTable {
 
 // Object returns the object with the key, tombstones included, or nil.
 func (s *State) Object(key catalog.ObjectKey) *catalog.Object {
-	return s.records[catalog.RecordObject][objectKey(key)].Object
+	return s.objects[key.Kind][key.Name]
 }
 
 // Objects returns all objects, or those of some kinds. They include tombstones, and are ordered by key.
 func (s *State) Objects(kinds ...catalog.ObjectKind) (found []*catalog.Object) {
-	for _, r := range s.records[catalog.RecordObject] {
-		if len(kinds) == 0 || slices.Contains(kinds, r.Object.Kind) {
-			found = append(found, r.Object)
+	for _, kind := range slices.SortedFunc(maps.Keys(s.objects), catalog.ObjectKind.Compare) {
+		if len(kinds) > 0 && !slices.Contains(kinds, kind) {
+			continue
+		}
+		for _, name := range slices.Sorted(maps.Keys(s.objects[kind])) {
+			found = append(found, s.objects[kind][name])
 		}
 	}
-	slices.SortFunc(found, catalog.CompareObjects)
+	return found
+}
+
+// ChangedObjects returns the stored objects that some changes of the catalog name, ordered by key. It returns all objects if the
+// conditions have changed. The catalog follows the state, so a write that the changes lack will be among the next ones.
+func (s *State) ChangedObjects(changes catalog.ObjectChanges) (found []*catalog.Object) {
+	if changes.All || changes.Conditions {
+		return s.Objects()
+	}
+	for _, key := range changes.Keys {
+		if o := s.Object(key); o != nil {
+			found = append(found, o)
+		}
+	}
 	return found
 }
 

@@ -1,9 +1,10 @@
 package compile
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -26,8 +27,9 @@ type Follower struct {
 	catalog *catalog.Catalog
 
 	mu sync.Mutex
-	// seen is the catalog's list of objects at the last change.
-	seen []*catalog.Object
+	// seen has the objects that the store has received, as they were at revision.
+	seen     map[catalog.ObjectKey]*catalog.Object
+	revision catalog.ObjectRevision
 	// watch is nil until [Follower.Run] starts.
 	watch *catalog.Watch
 }
@@ -35,7 +37,7 @@ type Follower struct {
 // NewFollower returns a follower with a new store. cluster is that of [Config].
 func NewFollower(c *catalog.Catalog, cluster string) *Follower {
 	imports := func(name traffic.Name) *Service { return describe(c.Service(catalog.ServiceName(name))) }
-	return &Follower{Store: New(Config{Cluster: cluster, Imports: imports}), catalog: c}
+	return &Follower{Store: New(Config{Cluster: cluster, Imports: imports}), catalog: c, seen: map[catalog.ObjectKey]*catalog.Object{}}
 }
 
 func describe(s *catalog.Service) *Service {
@@ -99,31 +101,34 @@ func (f *Follower) Sync() {
 }
 
 func (f *Follower) refreshObjects() {
-	current := f.catalog.Objects()
-	var batch Batch
-	differences(f.seen, current, func(key catalog.ObjectKey, o *catalog.Object) { add(&batch, key, o) })
-	f.seen = current
-	f.Store.Operator().Apply(batch)
+	changes := f.catalog.ObjectsSince(f.revision)
+	f.revision = changes.Revision
+	f.Store.Operator().Apply(f.batchOf(changes))
 }
 
-// differences compares two lists of the catalog, which are in order of their keys. It passes nil for an object that
-// only the old list has.
-func differences(old, next []*catalog.Object, changed func(catalog.ObjectKey, *catalog.Object)) {
-	for _, o := range next {
-		for len(old) > 0 && old[0] != o && cmp.Or(cmp.Compare(old[0].Kind, o.Kind), cmp.Compare(old[0].Name, o.Name)) < 0 {
-			changed(old[0].ObjectKey, nil)
-			old = old[1:]
+// batchOf returns what the store lacks of some changes.
+func (f *Follower) batchOf(changes catalog.ObjectChanges) (batch Batch) {
+	if changes.All {
+		changes.Keys = slices.Collect(maps.Keys(f.seen))
+	}
+	exists := map[catalog.ObjectKey]bool{}
+	for _, o := range changes.Winners {
+		if _, isRead := KindOf(o.Kind); !isRead {
+			continue
 		}
-		if len(old) == 0 || old[0] != o {
-			changed(o.ObjectKey, o)
-		}
-		if len(old) > 0 && (old[0] == o || old[0].ObjectKey == o.ObjectKey) {
-			old = old[1:]
+		exists[o.ObjectKey] = true
+		if f.seen[o.ObjectKey] != o {
+			f.seen[o.ObjectKey] = o
+			add(&batch, o.ObjectKey, o)
 		}
 	}
-	for _, o := range old {
-		changed(o.ObjectKey, nil)
+	for _, key := range changes.Keys {
+		if f.seen[key] != nil && !exists[key] {
+			delete(f.seen, key)
+			add(&batch, key, nil)
+		}
 	}
+	return batch
 }
 
 // KindOf returns the kind of an operator's replicated object, or false if no Gateway reads it.

@@ -2,7 +2,6 @@ package compile
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -14,14 +13,20 @@ func appliedObject(kind catalog.ObjectKind, name, spec string) *catalog.Object {
 	return &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: name}, Spec: []byte(spec)}
 }
 
-func TestOnlyTheDifferencesOfTwoListsAreRead(t *testing.T) {
-	a, b, c, d, e := appliedObject("a", "1", ""), appliedObject("a", "2", ""), appliedObject("b", "1", ""), appliedObject("b", "2", ""), appliedObject("c", "1", "")
-	var found []string
-	differences([]*catalog.Object{a, b, c, e}, []*catalog.Object{b, appliedObject("b", "1", "new"), d}, func(key catalog.ObjectKey, o *catalog.Object) {
-		found = append(found, fmt.Sprint(key, " ", o != nil))
-	})
-	if want := "[a/1 false b/1 true b/2 true c/1 false]"; fmt.Sprint(found) != want {
-		t.Errorf("expected %s, found %v", want, found)
+func TestFollowerReadsOnlyTheObjectsThatDiffer(t *testing.T) {
+	policy := func(name string) *catalog.Object { return appliedObject("edgepolicy", "shop/"+name, "{}") }
+	kept, edited, gone := policy("kept"), policy("edited"), policy("gone")
+	for _, all := range []bool{false, true} {
+		f := NewFollower(catalog.New("west", "west"), "")
+		f.batchOf(catalog.ObjectChanges{All: true, Winners: []*catalog.Object{edited, gone, kept}})
+		changes := catalog.ObjectChanges{All: all, Winners: []*catalog.Object{policy("edited"), kept}}
+		if !all {
+			changes.Keys = []catalog.ObjectKey{edited.ObjectKey, gone.ObjectKey, kept.ObjectKey}
+		}
+		batch := f.batchOf(changes)
+		if len(batch.Policies) != 1 || batch.Policies[0].Name != "edited" || len(batch.Delete) != 1 || batch.Delete[0].Name.Name != "gone" {
+			t.Errorf("all is %t: expected the edit of one policy and the deletion of another, found %+v", all, batch)
+		}
 	}
 }
 

@@ -55,9 +55,7 @@ func (t *Table) Refresh() {
 
 func (t *Table) read(now time.Time) *contents {
 	c := &contents{records: publiczone.Records{}, refused: map[string]string{}, aliases: map[string]string{}}
-	objects := slices.DeleteFunc(slices.Clone(t.Catalog.Objects()), func(o *catalog.Object) bool {
-		return o.Deleted || o.Kind != staticKind && o.Kind != challengesKind
-	})
+	objects := slices.DeleteFunc(t.Catalog.Objects(staticKind, challengesKind), func(o *catalog.Object) bool { return o.Deleted })
 	slices.SortFunc(objects, func(a, b *catalog.Object) int { return strings.Compare(a.Name, b.Name) })
 	for _, o := range objects {
 		if o.Kind != staticKind {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/kube/keptname"
 )
 
@@ -109,7 +110,7 @@ func TestNameThatWeightsHoldIsHeldAgainForEachMove(t *testing.T) {
 				ScopedEvacuation: catalog.ScopedEvacuation{Scope: catalog.Scope{Region: "us-west"}}, Object: &catalog.Object{}, Share: 1_000_000,
 			}}
 		},
-		"other weights": func(s *store) { s.in.Conditions.Policies[checkout.String()].Weights["us-west"] = 0 },
+		"other weights": func(s *store) { s.in.Conditions.Policies.Get(checkout.String()).Weights["us-west"] = 0 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newImportingCluster(t)
@@ -131,7 +132,7 @@ func TestNameThatWeightsHoldIsHeldAgainForEachMove(t *testing.T) {
 func TestHeldNameDoesNotYieldToForbiddenPods(t *testing.T) {
 	s := newHeldName(t)
 	s.evacuate(catalog.Scope{})
-	s.in.Conditions.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: {FailoverRegions: []string{"us-east"}}}
+	s.in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{catalog.DefaultPolicy: {FailoverRegions: []string{"us-east"}}})
 	s.settleSlowly(t)
 	s.applyKept(Write{Verb: RemoveKey, Object: s.in.kept.service})
 	s.settleSlowly(t)

@@ -13,6 +13,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/kube/keptname"
 )
 
@@ -79,7 +80,7 @@ func (s *store) applyKept(w Write) {
 }
 
 func (s *store) weighEqually() {
-	s.in.Conditions.Policies = map[string]catalog.Policy{checkout.String(): {Weights: map[string]uint32{"us-west": 50, "us-east": 50}}}
+	s.in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{checkout.String(): {Weights: map[string]uint32{"us-west": 50, "us-east": 50}}})
 }
 
 // setKept replaces the exports. The first is that of west-1, which keeps the name.

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/test/support/testcatalog"
 )
 
@@ -150,7 +151,7 @@ func (n *networked) expectTargets(t *testing.T, port string, want targetCounts) 
 }
 
 func (n *networked) setRegionWeights(weights map[string]uint32) {
-	n.in.Conditions.Policies = map[string]catalog.Policy{catalog.DefaultPolicy: {Weights: weights}}
+	n.in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{catalog.DefaultPolicy: {Weights: weights}})
 }
 
 func remotePods(n int) catalog.Backend { return backend("east-1@us-east/a", healthy(n)) }

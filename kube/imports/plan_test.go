@@ -14,6 +14,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/test/support/testcatalog"
 )
 
@@ -25,7 +26,7 @@ import (
 func TestSlicesFollowTheResolution(t *testing.T) {
 	weights := func(w map[string]uint32) func(*catalog.Conditions) {
 		return func(c *catalog.Conditions) {
-			c.Policies = map[string]catalog.Policy{"shop/checkout": {Weights: w}}
+			c.Policies = persistent.Of(map[string]catalog.Policy{"shop/checkout": {Weights: w}})
 		}
 	}
 	for name, tt := range map[string]struct {
@@ -60,7 +61,7 @@ func TestSlicesFollowTheResolution(t *testing.T) {
 			backends: []catalog.Backend{backend("west-1@us-west/a", healthy(6)), backend("east-1@us-east/a", healthy(6))},
 			condition: func(c *catalog.Conditions) {
 				capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": 800}}
-				c.Policies = map[string]catalog.Policy{"shop/checkout": {Capacity: capacity}}
+				c.Policies = persistent.Of(map[string]catalog.Policy{"shop/checkout": {Capacity: capacity}})
 			},
 			want: map[string]int{"west-1": 6, "east-1": 2}, // 600 of the 800 requests fit into us-west
 		},
@@ -428,7 +429,7 @@ func TestTwoImportingClustersUseDifferentSubsets(t *testing.T) {
 	subset := func(cluster string) []string {
 		s := newImportingCluster(t, backend("east-1@us-east/a", healthy(50)), backend("eu-1@eu-central/a", healthy(5)))
 		s.in.Cluster = cluster
-		s.in.Conditions.Policies = map[string]catalog.Policy{"default": {Weights: map[string]uint32{"us-east": 50, "eu-central": 50}}}
+		s.in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"default": {Weights: map[string]uint32{"us-east": 50, "eu-central": 50}}})
 		s.settle(t)
 		return slices.DeleteFunc(s.readyEndpoints(), func(e string) bool { return !strings.HasPrefix(e, "east-1/") })
 	}

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/test/support/must"
 	"github.com/federator/federator/test/support/proxyrules"
 	"github.com/federator/federator/test/support/testcatalog"
@@ -100,7 +101,7 @@ func TestProxiesUseOnlyTheBackendsThatAreMeant(t *testing.T) {
 		}
 		for range 3 {
 			n.evacuate(catalog.Scope{})
-			n.in.Conditions.Policies = nil
+			n.in.Conditions.Policies = persistent.Map[catalog.Policy]{}
 			switch rapid.IntRange(0, 2).Draw(rt, "policy") {
 			case 1:
 				n.evacuate(catalog.Scope{Region: "us-west"})

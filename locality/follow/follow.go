@@ -59,13 +59,13 @@ func (f *Follower) Conditions() *catalog.Conditions {
 func (f *Follower) Take(ch catalog.Changes) (services []catalog.ServiceName, all bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all = ch.All
 	if ch.All || ch.Conditions {
-		if next := f.catalog.Conditions(); !f.alike(f.conditions, next) {
-			f.conditions, all = next, true
+		next := f.catalog.Conditions()
+		if services, all = Affected(f.conditions, next, f.alike); all || len(services) > 0 {
+			f.conditions = next
 		}
 	}
-	return ch.Services, all
+	return append(services, ch.Services...), all || ch.All
 }
 
 // Input returns the current input for resolving a service, without a client. If the service is

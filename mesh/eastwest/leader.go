@@ -97,9 +97,8 @@ func (l *Leader) ForgetRemoved(ctx context.Context) error {
 	members := l.Regions()
 	var gone []*catalog.Object
 	l.Raft.Read(func(s *state.State) {
-		for _, o := range s.Objects() {
-			ours := o.Kind == catalog.KindGateway || o.Kind == catalog.KindTunnelGeneration || o.Kind == catalog.KindLanes
-			if region, _, _ := strings.Cut(o.Name, "/"); ours && !o.Deleted && !slices.Contains(members, region) {
+		for _, o := range s.Objects(catalog.KindGateway, catalog.KindTunnelGeneration, catalog.KindLanes) {
+			if region, _, _ := strings.Cut(o.Name, "/"); !o.Deleted && !slices.Contains(members, region) {
 				gone = append(gone, o)
 			}
 		}

@@ -167,7 +167,7 @@ func (r *Registrar) deletePredecessors(ctx context.Context, g *catalog.Gateway) 
 func (r *Registrar) others(name string) map[*catalog.Object]*catalog.Gateway {
 	others := map[*catalog.Object]*catalog.Gateway{}
 	r.Raft.Read(func(s *state.State) {
-		for _, o := range s.Objects() {
+		for _, o := range s.Objects(catalog.KindGateway) {
 			if region, g := catalog.ReadGateway(o); g != nil && region == r.Region && g.Name != name {
 				others[o] = g
 			}

@@ -22,8 +22,9 @@ type federated struct {
 	exported map[catalog.ServiceName][]string
 	// kept has the forms in which this cluster keeps the names of its Services.
 	kept map[catalog.ServiceName]catalog.KeptName
-	// decoded has the admins' policies and grants.
-	decoded map[*catalog.Object]*traffic.Object
+	// decoded has the admins' policies and grants, as they were at revision.
+	decoded  map[*catalog.Object]*traffic.Object
+	revision catalog.ObjectRevision
 }
 
 // remotePod is an endpoint of a headless service. account is empty without a sidecar.
@@ -108,10 +109,18 @@ func (c *Catalog) federatedNames() []catalog.ServiceName {
 // readAdminObjects reads the policies and grants that admins have written. Their routes choose among the endpoints
 // of the federation, and so apply only to clusterset IPs.
 func (c *Catalog) readAdminObjects() {
+	applies := func(stored catalog.ObjectKind) bool {
+		kind, ok := traffic.KindOf(string(stored))
+		return ok && string(stored) == kind.StoredAs() && !kind.Is(traffic.CategoryRoute)
+	}
+	changes := c.config.Federation.ObjectsSince(c.remote.revision)
+	c.remote.revision = changes.Revision
+	if !changes.MayAffect(applies) {
+		return
+	}
 	next := map[*catalog.Object]*traffic.Object{}
 	for _, o := range c.config.Federation.Objects() {
-		kind, ok := traffic.KindOf(string(o.Kind))
-		if !ok || o.Deleted || string(o.Kind) != kind.StoredAs() || kind.Is(traffic.CategoryRoute) {
+		if o.Deleted || !applies(o.Kind) {
 			continue
 		}
 		next[o] = c.remote.decoded[o]

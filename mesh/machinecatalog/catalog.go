@@ -96,7 +96,7 @@ func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
 			c.defaults = egress.NewDefaults(now.Defaults)
 		}
 		changed.All = changed.All || !maps.Equal(before.NetworksOfRegions(), now.NetworksOfRegions())
-		out.Egress = c.egress.read(c.federation.Objects())
+		out.Egress = c.egress.read(c.federation.Objects(catalog.ObjectKind(egress.Kind.StoredAs())))
 	}
 	if changed.All {
 		changed.Services = slices.Collect(maps.Keys(c.names.position))

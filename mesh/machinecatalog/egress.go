@@ -17,9 +17,9 @@ type egressRules struct {
 	byNamespace map[string]sidecar.Egress
 }
 
-// read takes the policies from all objects of the federation, and returns the namespaces whose rules have changed.
+// read takes the stored policies, and returns the namespaces whose rules have changed.
 func (x *egressRules) read(all []*catalog.Object) (changed []string) {
-	objects := slices.DeleteFunc(all, func(o *catalog.Object) bool { return string(o.Kind) != egress.Kind.StoredAs() || o.Deleted })
+	objects := slices.DeleteFunc(all, func(o *catalog.Object) bool { return o.Deleted })
 	if slices.Equal(objects, x.objects) {
 		return nil
 	}

@@ -3,12 +3,15 @@ package keeper
 import (
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/wait"
+	"github.com/federator/federator/locality"
+	"github.com/federator/federator/locality/follow"
 	"github.com/federator/federator/machine/rescue"
 )
 
@@ -29,8 +32,9 @@ type use struct {
 
 // targets has the addresses at which the cluster's pods reach endpoints.
 type targets struct {
-	byAddress map[netip.AddrPort][]use
-	byService map[catalog.ServiceName][]netip.AddrPort
+	conditions *catalog.Conditions // those of the last update
+	byAddress  map[netip.AddrPort][]use
+	byService  map[catalog.ServiceName][]netip.AddrPort
 	// expires has the services with endpoints that are gone, and when the first of those is due.
 	expires map[catalog.ServiceName]time.Time
 	// failedIn has the regions in which a pod has failed since they were last asked for dead nodes.
@@ -59,13 +63,16 @@ func (t *targets) state(address netip.AddrPort) (mildest rescue.State) {
 // update follows changes of the catalog, and returns the addresses whose state has changed.
 func (t *targets) update(c *catalog.Catalog, changes catalog.Changes, now time.Time) (changed []netip.AddrPort) {
 	names := map[catalog.ServiceName]bool{}
-	if changes.All || changes.Conditions {
+	cond := c.Conditions()
+	affected, all := follow.Affected(t.conditions, cond, giveSameUses)
+	t.conditions = cond
+	if all || changes.All {
 		changes.Services = slices.Collect(maps.Keys(t.byService))
 		for _, s := range c.Services() {
 			names[s.Name] = true
 		}
 	}
-	for _, name := range changes.Services {
+	for _, name := range append(affected, changes.Services...) {
 		names[name] = true
 	}
 	for name, due := range t.expires {
@@ -73,11 +80,15 @@ func (t *targets) update(c *catalog.Catalog, changes catalog.Changes, now time.T
 			names[name] = true
 		}
 	}
-	cond := c.Conditions()
 	for name := range names {
 		changed = append(changed, t.replace(name, rescue.UsesOf(c.Service(name), cond), now)...)
 	}
 	return changed
+}
+
+// giveSameUses also compares the addresses of the local gateways, on which no resolution depends.
+func giveSameUses(a, b *catalog.Conditions) bool {
+	return locality.Equivalent(a, b) && reflect.DeepEqual(a.Topology, b.Topology)
 }
 
 // replace takes the current uses of a service, and returns the addresses whose state has changed.

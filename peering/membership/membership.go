@@ -183,11 +183,10 @@ func (m *Members) Regions() []string {
 	return all
 }
 
-// ForeignObjects returns the last-writer-wins objects of the other regions, with one copy for each region
-// that stores an object.
-func (m *Members) ForeignObjects() (out []catalog.Object) {
+// UnadoptedObjects returns the other regions' copies of objects that differ from those of the local region.
+func (m *Members) UnadoptedObjects() (out []catalog.Object) {
 	for _, region := range m.Others() {
-		out = append(out, m.ObjectsOf(region)...)
+		out = append(out, m.Catalog.UnadoptedObjects(region, m.Catalog.Version(m.Self.Region))...)
 	}
 	return out
 }

@@ -86,7 +86,7 @@ func failsOpen(s *catalog.Service, p catalog.Policy) bool {
 // newlyAffected returns the services that have a problem with their regions after a change of a policy, and not before.
 func newlyAffected(c *catalog.Catalog, name string, next catalog.Policy, has func(*catalog.Service, catalog.Policy) bool) (names []string) {
 	cond := c.Conditions()
-	defaults := cond.Policies[catalog.DefaultPolicy]
+	defaults := cond.Policies.Get(catalog.DefaultPolicy)
 	var services []*catalog.Service
 	if name == catalog.DefaultPolicy {
 		services = c.Services()

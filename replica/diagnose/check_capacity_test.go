@@ -1,6 +1,9 @@
 package diagnose
 
-import "github.com/federator/federator/catalog"
+import (
+	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
+)
 
 // withCapacity adds shop/cart with one endpoint in each of two regions. Each endpoint can serve 100 requests a second, so the
 // service survives the loss of a region only if demand, in requests a second, is at most 100.
@@ -8,7 +11,7 @@ func withCapacity(demand uint32) func(*View) {
 	return func(v *View) {
 		v.Services = append(v.Services, twoRegionService("cart", catalog.Healthy, catalog.Healthy))
 		capacity := &catalog.Capacity{RequestsPerEndpoint: 100, UnreportedDemand: map[string]uint32{"us-west": demand}}
-		v.Conditions.Policies = map[string]catalog.Policy{"shop/cart": {Capacity: capacity}}
+		v.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"shop/cart": {Capacity: capacity}})
 	}
 }
 

@@ -428,7 +428,7 @@ func drillCases() []problemCase {
 	}, {
 		name: "a policy names a missing gate",
 		setup: func(v *View) {
-			v.Conditions.Policies["default"] = catalog.Policy{Safety: &catalog.Safety{Gates: []string{"dba"}}}
+			v.Conditions.Policies.Set("default", catalog.Policy{Safety: &catalog.Safety{Gates: []string{"dba"}}})
 		},
 		want:     []finding{{Severity: "warning", Code: "gate-missing", Subject: "gate dba"}},
 		wantText: "a DrillGate named dba",

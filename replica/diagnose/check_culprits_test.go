@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/selfcheck"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/signals/health"
 	"github.com/federator/federator/telemetry/endpointhistory"
 	"github.com/federator/federator/telemetry/endpointload/outlier"
@@ -97,7 +98,7 @@ var _ = registerCases([]problemCase{{
 }, {
 	name: "only the primary passes its check",
 	setup: both(withService(oneOfFive), func(v *View) {
-		v.Conditions.Policies = map[string]catalog.Policy{"shop/cart": {PanicThresholdPercent: new(uint32(0))}}
+		v.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"shop/cart": {PanicThresholdPercent: new(uint32(0))}})
 	}),
 	want: []finding{{Severity: "info", Code: "endpoint-unhealthy", Subject: "service shop/cart"}},
 }, {

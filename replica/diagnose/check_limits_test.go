@@ -5,6 +5,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/limits"
+	"github.com/federator/federator/internal/persistent"
 )
 
 var sizeUntested = finding{Severity: "warning", Code: "size-untested", Subject: "size of the federation"}
@@ -20,7 +21,7 @@ func addServiceWithCapacity(v *View, clusters int) {
 		s.Backends = append(s.Backends, catalog.Backend{Region: region, Set: set, Health: []catalog.Health{catalog.Healthy}})
 	}
 	v.Services = append(v.Services, s)
-	v.Conditions.Policies = map[string]catalog.Policy{s.Name.String(): {Capacity: &catalog.Capacity{RequestsPerEndpoint: 10}}}
+	v.Conditions.Policies = persistent.Of(map[string]catalog.Policy{s.Name.String(): {Capacity: &catalog.Capacity{RequestsPerEndpoint: 10}}})
 }
 
 var _ = registerCases(

@@ -5,11 +5,12 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/outside"
+	"github.com/federator/federator/internal/persistent"
 )
 
 func withOutsideTraffic(v *View, regions ...string) {
 	policy := catalog.Policy{OutsideTraffic: &catalog.OutsideTraffic{Regions: regions}}
-	v.Conditions.Policies = map[string]catalog.Policy{"shop/checkout": policy}
+	v.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"shop/checkout": policy})
 	v.Objects = append(v.Objects, object(catalog.KindPolicy, "shop/checkout", policy))
 }
 

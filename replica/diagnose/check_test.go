@@ -18,6 +18,7 @@ import (
 	"github.com/federator/federator/federation/state"
 	"github.com/federator/federator/identity"
 	"github.com/federator/federator/internal/api/pb"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/peering/replication"
 	"github.com/federator/federator/signals/health"
 	"github.com/federator/federator/test/support/testcatalog"
@@ -33,7 +34,7 @@ func healthyView() *View {
 		Now: noon, Self: replicaOf("us-west", "us-west-0", "us-west-0"), Started: noon.Add(-time.Hour), DNS: true,
 		About: state.About{Region: "us-west", Epoch: 1, Protocol: 1}, CommonProtocol: 1,
 		Stats:                  state.Stats{Leader: "us-west-1.diskus-west-1", Version: catalog.Version{Epoch: 1, Seq: 9}},
-		Conditions:             &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{}, Policies: map[string]catalog.Policy{}},
+		Conditions:             &catalog.Conditions{Region: "us-west", Reach: map[string]catalog.Reach{}},
 		PublishedTrustSequence: 3,
 		Trust:                  identity.List{Sequence: 3, Intermediates: []identity.ListedIntermediate{{Region: "us-west", Epoch: 1}}},
 		LockedSecrets:          map[string]error{},
@@ -735,17 +736,17 @@ func writeCases() []problemCase {
 	}, {
 		name: "a policy lets only another region serve",
 		setup: func(v *View) {
-			v.Conditions.Policies = map[string]catalog.Policy{"default": {FailoverRegions: []string{"mars"}}}
+			v.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"default": {FailoverRegions: []string{"mars"}}})
 		},
 		want:     []finding{{Severity: "error", Code: "policy-excludes-all", Subject: "service shop/checkout"}},
 		wantText: "lets only mars serve",
 	}, {
 		name: "a policy of release 0.7 ignores the default policy",
 		setup: func(v *View) {
-			v.Conditions.Policies = map[string]catalog.Policy{
+			v.Conditions.Policies = persistent.Of(map[string]catalog.Policy{
 				"default": {OverprovisioningPercent: 200}, "shop/checkout": {},
 				"shop/same": {OverprovisioningPercent: 100}, "shop/explicit": {Inherit: new(false)},
-			}
+			})
 		},
 		want:     []finding{{Severity: "warning", Code: "policy-not-inheriting", Subject: "policy shop/checkout"}},
 		wantText: "inherit: false",

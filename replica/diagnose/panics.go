@@ -9,6 +9,7 @@ import (
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/internal/wait"
 	"github.com/federator/federator/locality"
+	"github.com/federator/federator/locality/follow"
 )
 
 // sampleInterval is how often changed services are examined for panic mode.
@@ -29,15 +30,16 @@ type Panics struct {
 	since map[catalog.ServiceName]time.Time
 }
 
-// Run samples the catalog until ctx ends. Only a change of the conditions makes it examine all services.
+// Run samples the catalog until ctx ends. Only a change that concerns every service makes it examine them all.
 func (p *Panics) Run(ctx context.Context, self catalog.Replica, c *catalog.Catalog) error {
 	watch := c.Watch()
 	defer watch.Close()
+	follower := follow.New(c, locality.Equivalent)
 	for wait.Poll(ctx, sampleInterval) {
-		if ch := watch.Take(); ch.All || ch.Conditions {
+		if services, all := follower.Take(watch.Take()); all {
 			p.Current(self, c, time.Now()) // called only to refresh p.since
 		} else {
-			p.update(self, c, ch.Services, time.Now())
+			p.update(self, c, services, time.Now())
 		}
 	}
 	return nil

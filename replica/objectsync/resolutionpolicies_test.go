@@ -36,7 +36,7 @@ func (h *harness) store(key catalog.ObjectKey, value any) {
 // expectRegionOrder checks the order that is in effect for shop/checkout.
 func (h *harness) expectRegionOrder(want ...string) {
 	h.Helper()
-	if got := h.catalog.Conditions().Policies["shop/checkout"].RegionOrder; !slices.Equal(got, want) {
+	if got := h.catalog.Conditions().Policies.Get("shop/checkout").RegionOrder; !slices.Equal(got, want) {
 		h.Fatalf("the order of regions is %q, want %q", got, want)
 	}
 }
@@ -60,7 +60,7 @@ func (h *harness) expectPolicyCounts(want map[string]float64) {
 // An upgrade must not take a service's only region away.
 func TestResolutionPolicyOfAnEarlierReleaseInheritsOnlyAfterAnEdit(t *testing.T) {
 	scenario(t, conditions{}, func(h *harness) {
-		allowed := func() []string { return h.catalog.Conditions().Policies["shop/checkout"].FailoverRegions }
+		allowed := func() []string { return h.catalog.Conditions().Policies.Get("shop/checkout").FailoverRegions }
 		h.store(catalog.ObjectKey{Kind: catalog.KindPolicy, Name: catalog.DefaultPolicy}, catalog.Policy{FailoverRegions: []string{"east"}})
 		h.apply(resolutionPolicy, "shop/mine", westThenEast)
 		h.settle()

@@ -47,7 +47,7 @@ func (s *Server) snapshot() *diagnose.View {
 	v.RegionTrust = s.RegionTrust.ByRegion()
 	v.UnsignedCopies = s.Catalog.UnsignedCopies()
 	v.XDS = s.XDS.Status(&pb.XDSStatusRequest{Clients: true})
-	foreign := s.Known.ForeignObjects()
+	foreign := s.Known.UnadoptedObjects()
 	s.Raft.Read(func(st *state.State) {
 		v.CommonProtocol = st.CommonProtocol()
 		v.Conflicts, v.Secrets = st.Conflicts(), st.Secrets()

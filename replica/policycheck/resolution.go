@@ -107,9 +107,9 @@ func strayRegions(subject string, affects feature.Scope, strays []string) featur
 
 // checkInheritance reports the policies of earlier releases that would have another effect if they inherited.
 func checkInheritance(c *catalog.Conditions) (out []feature.Problem) {
-	for _, name := range slices.Sorted(maps.Keys(c.Policies)) {
-		p := c.Policies[name]
-		if name == catalog.DefaultPolicy || p.Inherit != nil || p.MeansTheSame(p.Inheriting(c.Policies[catalog.DefaultPolicy])) {
+	for _, name := range slices.Sorted(c.Policies.Keys()) {
+		p := c.Policies.Get(name)
+		if name == catalog.DefaultPolicy || p.Inherit != nil || p.MeansTheSame(p.Inheriting(c.Policies.Get(catalog.DefaultPolicy))) {
 			continue
 		}
 		out = append(out, feature.Problem{Code: codePolicyNotInheriting, Subject: "policy " + name,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/state"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/test/support/must"
 )
 
@@ -112,7 +113,7 @@ func (f *federation) measureRest(m *measurements) {
 		m.rest[c] = traffic{sum.messages / interval.Seconds(), sum.bytes / interval.Seconds()}
 	}
 	for _, r := range f.replicas {
-		m.objectCopies += float64(len(r.members.ForeignObjects()))
+		m.objectCopies += float64(len(lists.FlatMap(r.members.Others(), r.members.ObjectsOf)))
 	}
 }
 

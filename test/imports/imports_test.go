@@ -14,7 +14,7 @@ const module = "github.com/federator/federator/"
 const (
 	tests     = " docs/... test/... "
 	utilities = ` internal/brief internal/lazyregexp internal/problem internal/wait internal/host/... internal/yamlfile
-		internal/lists internal/pemfile internal/textfile identity `
+		internal/lists internal/pemfile internal/persistent internal/textfile identity `
 	// values are the types and pure functions with which resolution works.
 	values = " catalog/... locality source/hostnames signals "
 	// serving answers clients from the catalog.

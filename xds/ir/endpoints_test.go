@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/internal/persistent"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/test/support/testcatalog"
 )
@@ -106,7 +107,7 @@ func anyInput(t *rapid.T) locality.Input {
 	scope := rapid.SampledFrom([]catalog.Scope{{Region: "z"}, {Region: "a"}, {Region: "a", Zone: "x"}, {Region: "a", Cluster: "a-1"}})
 	in.Conditions.Drills = []catalog.DrillInForce{{Scope: scope.Draw(t, "scope"), Share: part.Draw(t, "share")}}
 	weights := rapid.SampledFrom([]map[string]uint32{nil, {"a": 1, "b": 3}, {"a/x": 0, "a/y": 5}})
-	in.Conditions.Policies = map[string]catalog.Policy{"default": {Weights: weights.Draw(t, "weights")}}
+	in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"default": {Weights: weights.Draw(t, "weights")}})
 	return in
 }
 

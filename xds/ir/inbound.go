@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -73,9 +74,8 @@ func (v *View) updateInbound(name catalog.ServiceName, in locality.Input, now ti
 		input = serversInput{}
 	}
 	Put(v.inputs, name, input)
-	clustersMayDiffer := in.Conditions != v.servers.Conditions &&
-		(in.Conditions.Access != nil || in.Conditions.Defaults != nil || v.servers.Conditions.Defaults != nil)
-	if !reflect.DeepEqual(previous, next) || clustersMayDiffer || next != nil && changed[Topic{Aspect: ConfigOf, Service: name}] {
+	isReconfigured := next != nil && changed[Topic{Aspect: ConfigOf, Service: name}]
+	if !reflect.DeepEqual(previous, next) || isReconfigured || affectsEveryServer(v.servers.Conditions, in.Conditions) {
 		changed[Topic{Aspect: AnyInbound}] = true
 	}
 	v.mu.Lock()
@@ -85,6 +85,16 @@ func (v *View) updateInbound(name catalog.ServiceName, in locality.Input, now ti
 	v.servers.Conditions = in.Conditions
 	v.servers.Region = in.Conditions.Region
 	return again
+}
+
+// affectsEveryServer reports whether something has changed that also governs the servers which no service lists: the defaults,
+// the access policies, or the clusters by which those select servers.
+func affectsEveryServer(before, after *catalog.Conditions) bool {
+	if before == after || before.Defaults != after.Defaults || before.Access != after.Access {
+		return before != after
+	}
+	sameClusters := maps.Equal(before.ClusterRegion, after.ClusterRegion) && maps.EqualFunc(before.Networks, after.Networks, slices.Equal)
+	return !sameClusters && (after.Access != nil || after.Defaults != nil)
 }
 
 // serversInput is what [serverport.ServersOf] was called with.

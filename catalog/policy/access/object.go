@@ -145,6 +145,29 @@ func (s *Set) For(service traffic.Name) (objects []*Object) {
 	return objects
 }
 
+// ChangedTargets returns the services for which [Set.For] may differ from that of an earlier set. If all is true, a policy of a
+// whole namespace or a default has changed, and the list is incomplete.
+func (s *Set) ChangedTargets(earlier *Set) (services []traffic.Name, all bool) {
+	if s == earlier {
+		return nil, false
+	}
+	a, b := cmp.Or(earlier, &Set{}), cmp.Or(s, &Set{})
+	sets := map[*Object]int{}
+	for _, o := range slices.Concat(a.all, b.all) {
+		sets[o]++
+	}
+	for o, n := range sets {
+		if n > 1 {
+			continue
+		}
+		all = all || o.Policy.TargetRefs == nil
+		for _, target := range o.Policy.TargetRefs {
+			services = append(services, traffic.Name{Namespace: o.Namespace, Name: target.Name})
+		}
+	}
+	return services, all || !slices.Equal(a.defaults, b.defaults)
+}
+
 // HasDefault reports whether a default of the federation governs a scope, even as a dry run.
 func (s *Set) HasDefault(scope Scope) bool { return len(s.defaultsOf(scope, true)) > 0 }
 

@@ -248,7 +248,7 @@ func (r *Runner) deleteUnused(ctx context.Context, enabled map[catalog.ServiceNa
 	members := r.Catalog.Conditions().Reach
 	now := r.Catalog.Now()
 	r.Raft.Read(func(s *state.State) {
-		for _, o := range s.Objects() {
+		for _, o := range s.Objects(catalog.KindBreaker) {
 			region, name, d := catalog.ReadBreakerDecision(o)
 			found = found || d != nil
 			if d == nil || now.Before(d.Until()) {

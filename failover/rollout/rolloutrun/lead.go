@@ -200,9 +200,9 @@ func (r *Runner) Retire(ctx context.Context) error {
 
 // retired returns the objects that a region has to delete.
 func retired(c *catalog.Catalog, region string, members []string, isAuthority bool) (keys []catalog.ObjectKey) {
-	for _, o := range c.Objects() {
+	for _, o := range c.Objects(catalog.KindRolloutRun, catalog.KindRolloutBallot) {
 		responsible := o.Version.Region == region || isAuthority && !slices.Contains(members, o.Version.Region)
-		if o.Deleted || o.Kind != catalog.KindRolloutRun && o.Kind != catalog.KindRolloutBallot || !responsible {
+		if o.Deleted || !responsible {
 			continue
 		}
 		var of struct {

@@ -63,7 +63,7 @@ func (f *Fetcher) Refresh(ctx context.Context) (nextDue time.Time, err error) {
 	if !feature.MayWrite(f.Region.About()) {
 		return nextDue, nil
 	}
-	objects := f.Members.Catalog.Objects()
+	objects := f.Members.Catalog.Objects(bundle.KindTrustDomain, bundle.KindFetched)
 	regions := f.Members.Regions()
 	foreign := bundle.ForeignOf(f.Members.TrustDomain, objects, regions)
 	errs := make([]error, len(foreign))

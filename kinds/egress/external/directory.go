@@ -154,9 +154,8 @@ func (d *Directory) readCatalog() {
 	var applied []*Object
 	decoded := map[*catalog.Object]*Object{}
 	storedAs := catalog.ObjectKind(Kind.StoredAs())
-	all := d.catalog.Objects()
-	for _, stored := range all {
-		if stored.Kind != storedAs || stored.Deleted {
+	for _, stored := range d.catalog.Objects(storedAs) {
+		if stored.Deleted {
 			continue
 		}
 		o := d.decoded[stored]
@@ -168,7 +167,7 @@ func (d *Directory) readCatalog() {
 		applied = append(applied, o)
 	}
 	d.decoded = decoded
-	if gatewaysChanged := d.readGateways(all, cond.ClusterRegion); gatewaysChanged || !slices.Equal(d.applied, applied) {
+	if gatewaysChanged := d.readGateways(cond.ClusterRegion); gatewaysChanged || !slices.Equal(d.applied, applied) {
 		d.applied = applied
 		d.combine()
 	}

@@ -66,13 +66,13 @@ func attachGateways(services []*Service, statuses []Status, gateways map[string]
 }
 
 // readGateways takes the gateways from the federation's objects, and reports whether they or their grants have changed.
-func (d *Directory) readGateways(all []*catalog.Object, clusterRegion map[string]string) (changed bool) {
-	stored := slices.DeleteFunc(slices.Clone(all), func(o *catalog.Object) bool {
+func (d *Directory) readGateways(clusterRegion map[string]string) (changed bool) {
+	stored := slices.DeleteFunc(d.catalog.Objects(gateway.CopiedAs, gateway.StoredAs, gateway.GrantsKind), func(o *catalog.Object) bool {
 		if o.Kind == gateway.CopiedAs { // it has no effect once its cluster has left
 			cluster, _, _ := strings.Cut(o.Name, "/")
 			return o.Deleted || clusterRegion[cluster] != o.Version.Region
 		}
-		return o.Kind != gateway.StoredAs && o.Kind != gateway.GrantsKind || o.Deleted
+		return o.Deleted
 	})
 	if slices.Equal(stored, d.storedGateways) {
 		return false
