@@ -86,7 +86,11 @@ func (w *World) follow(services []*catalog.Service) []*followed {
 	var declared, reported, assumed []*followed
 	totals := map[*followed]float64{}
 	for _, s := range services {
-		f := &followed{service: s, demand: demandOf(s, w.Conditions), rates: w.Traffic[s.Name], measured: true, factor: w.Factor}
+		demand, rates := demandOf(s, w.Conditions), w.Traffic[s.Name]
+		if len(demand)+len(rates) == 0 && len(assumed) == maxFollowed {
+			continue
+		}
+		f := &followed{service: s, demand: demand, rates: rates, measured: true, factor: w.Factor}
 		for _, rate := range f.rates {
 			totals[f] += rate
 		}
@@ -118,12 +122,12 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 	traffic := w.follow(services)
 	out := &whatifpb.Analysis{Services: uint32(len(services)), Needs: encodeNeeds(needsAt(services, w.Conditions, w.Factor)), Factor: w.Factor}
 	var doubts Doubts
-	loadDoubts := map[*catalog.Service][]string{}
+	loadDoubts := make([][]string, len(services))
 	var down []string
 	anyWorks := false
-	for _, s := range services {
-		f := footprintOf(s, w.Conditions, nil)
-		loadDoubts[s] = LoadDoubts(s, w.Conditions, w.Callers)
+	for i, f := range footprintsOf(services, w.Conditions, nil) {
+		s := f.service
+		loadDoubts[i] = LoadDoubts(s, w.Conditions, w.Callers)
 		anyWorks = anyWorks || len(f.remaining) > 0
 		if f.outside && len(f.remaining) == 0 {
 			down = append(down, s.Name.String())
@@ -138,16 +142,21 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 		if w.isAbandoned() {
 			break
 		}
-		loss := w.describe(lost, services)
+		footprints := footprintsOf(services, w.Conditions, lost)
+		loss := w.describe(lost, footprints)
 		loss.AlreadyDown = loss.AlreadyDown || len(down) > 0 && !anyWorks
 		w.addTraffic(loss, lost, traffic)
-		for _, b := range needed.Breaks(lost) {
+		ofNeeded := footprints
+		if only != (catalog.ServiceName{}) {
+			ofNeeded = footprintsOf(needed.Services, w.Conditions, lost)
+		}
+		for _, b := range needed.breaks(lost, ofNeeded) {
 			if selection.Concerns(b.Service) {
 				addBreak(loss, b)
 			}
 		}
 		loss.AlreadyDown = loss.AlreadyDown && loss.Verdict == OK
-		loss.UnknownCount = w.addDoubts(&doubts, lost, loadDoubts, services)
+		loss.UnknownCount = w.addDoubts(&doubts, lost, loadDoubts, footprints)
 		if only == (catalog.ServiceName{}) {
 			loss.UnknownCount += w.addUnexported(&doubts, lost)
 		} else if loss.Verdict == OK && loss.UnknownCount == 0 {
@@ -169,7 +178,7 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 }
 
 // describe returns a loss with what is lost, and without its effect on traffic.
-func (w *World) describe(lost Outage, services []*catalog.Service) *whatifpb.Loss {
+func (w *World) describe(lost Outage, footprints []footprint) *whatifpb.Loss {
 	loss := &whatifpb.Loss{Verdict: OK, QuorumLosses: w.quorumLosses(lost)}
 	if len(lost) == 1 {
 		loss.Region, loss.Zone, loss.Cluster = lost[0].Region, lost[0].Zone, lost[0].Cluster
@@ -180,8 +189,7 @@ func (w *World) describe(lost Outage, services []*catalog.Service) *whatifpb.Los
 		isOut = isOut && w.Conditions.Reach[place.Region] == catalog.Out
 	}
 	var working, failed bool
-	for _, s := range services {
-		f := footprintOf(s, w.Conditions, lost)
+	for _, f := range footprints {
 		working = working || f.working
 		failed = failed || f.failed
 		if f.inside {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/failover/ledger"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/locality"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/telemetry/callgraph"
@@ -90,6 +91,7 @@ func NeedsPromotion(p *catalog.Primary) string {
 
 // footprint says where a service runs, in relation to the lost places.
 type footprint struct {
+	service *catalog.Service
 	// inside is true if the places have an available endpoint, and outside if there is any endpoint elsewhere.
 	inside, outside bool
 	// working and failed are true if the places have an endpoint that works, or one that does not, whatever the policy allows.
@@ -103,6 +105,7 @@ func footprintOf(s *catalog.Service, c *catalog.Conditions, lost Outage) (f foot
 	if s == nil {
 		return f
 	}
+	f.service = s
 	policy, _ := c.Policy(s.Name)
 	backends := locality.AllBackends(s)
 	f.remaining = make([]string, 0, len(backends))
@@ -132,6 +135,10 @@ func footprintOf(s *catalog.Service, c *catalog.Conditions, lost Outage) (f foot
 		}
 	}
 	return f
+}
+
+func footprintsOf(services []*catalog.Service, c *catalog.Conditions, lost Outage) []footprint {
+	return lists.Map(services, func(s *catalog.Service) footprint { return footprintOf(s, c, lost) })
 }
 
 // OnlyIn reports whether a service would have no available endpoint without a place.
@@ -167,6 +174,11 @@ func (w World) neededBy(name catalog.ServiceName) World {
 // Breaks returns the services and workloads that would stop working in an outage, ordered by name. It assumes that a
 // service needs everything that it calls.
 func (w *World) Breaks(lost Outage) []Break {
+	return w.breaks(lost, footprintsOf(w.Services, w.Conditions, lost))
+}
+
+// breaks is [World.Breaks] for a caller that has the footprints of the world's services.
+func (w *World) breaks(lost Outage, footprints []footprint) []Break {
 	during := lost.conditions(w.Conditions)
 	broken := map[catalog.ServiceName]Break{}
 	var queue []catalog.ServiceName
@@ -176,8 +188,9 @@ func (w *World) Breaks(lost Outage) []Break {
 			queue = append(queue, b.Service)
 		}
 	}
-	for _, s := range w.Services {
-		switch f := footprintOf(s, w.Conditions, lost); {
+	for _, f := range footprints {
+		s := f.service
+		switch {
 		case !f.inside:
 		case len(f.remaining) == 0 && s.Primary != nil:
 			add(Break{Service: s.Name, Cause: Promotion, last: NeedsPromotion(s.Primary)})

@@ -20,27 +20,29 @@ const maxDoubts = 20
 // Doubts collects why the effect on some services cannot be predicted. The zero value is empty.
 type Doubts struct {
 	reasons  []string
-	services map[string]map[string]bool // by reason
+	services map[string]map[catalog.ServiceName]bool // by reason
 }
 
 // Add notes the reasons of a service, each of which is a clause.
 func (d *Doubts) Add(service catalog.ServiceName, reasons ...string) {
 	for _, reason := range reasons {
 		if d.services == nil {
-			d.services = map[string]map[string]bool{}
+			d.services = map[string]map[catalog.ServiceName]bool{}
 		}
 		if d.services[reason] == nil {
 			d.reasons = append(d.reasons, reason)
-			d.services[reason] = map[string]bool{}
+			d.services[reason] = map[catalog.ServiceName]bool{}
 		}
-		d.services[reason][service.String()] = true
+		d.services[reason][service] = true
 	}
 }
 
 // Sentences returns one for each reason, which names its services.
 func (d *Doubts) Sentences() (sentences []string) {
 	for _, reason := range d.reasons {
-		sentences = append(sentences, "for "+brief.List(slices.Sorted(maps.Keys(d.services[reason])), 5)+", "+reason)
+		names := lists.Strings(slices.Collect(maps.Keys(d.services[reason])))
+		slices.Sort(names)
+		sentences = append(sentences, "for "+brief.List(names, 5)+", "+reason)
 	}
 	return brief.Most(sentences, maxDoubts)
 }
@@ -110,14 +112,13 @@ func sameNetwork(c *catalog.Conditions, a, b string) bool {
 }
 
 // addDoubts counts the services that would lose endpoints with an unknown effect. load has the result of [LoadDoubts] for each.
-func (w *World) addDoubts(doubts *Doubts, lost Outage, load map[*catalog.Service][]string, services []*catalog.Service) (count uint32) {
-	for _, s := range services {
-		f := footprintOf(s, w.Conditions, lost)
+func (w *World) addDoubts(doubts *Doubts, lost Outage, load [][]string, footprints []footprint) (count uint32) {
+	for i, f := range footprints {
 		if !f.working || len(f.remaining) == 0 {
 			continue
 		}
-		if reasons := slices.Concat(load[s], failoverDoubts(s, w.Conditions, lost, f)); len(reasons) > 0 {
-			doubts.Add(s.Name, reasons...)
+		if reasons := slices.Concat(load[i], failoverDoubts(f.service, w.Conditions, lost, f)); len(reasons) > 0 {
+			doubts.Add(f.service.Name, reasons...)
 			count++
 		}
 	}

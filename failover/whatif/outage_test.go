@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/api/whatifpb"
 	"github.com/federator/federator/signals"
 	"github.com/federator/federator/telemetry/callgraph"
@@ -105,6 +106,26 @@ func TestAnalyzeSpillsOverByTheHealthyFraction(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, lossOf(w, us1), protocmp.Transform(), ignorePlaces); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
+	}
+}
+
+// A healthy region rules out panic mode only for the endpoints that include it. Here a route sends all traffic to those of us.
+func TestKeepsHealthyRegionFollowsRoutes(t *testing.T) {
+	inUS := withSecondCluster(service("canary", sizes{"us/a": 6}), 2)
+	for _, backend := range []string{"search", "canary"} {
+		s := withSecondCluster(service("search", sizes{"us/a": 6, "eu/a": 4}), 2)
+		versions := map[string]*catalog.Service{"search": new(*s), "canary": inUS}
+		to := traffic.Backend{Service: traffic.Name(shop(backend)), Weight: 1}
+		s.Traffic = &traffic.Config{Splits: []traffic.Split{{Port: 80, Backends: []traffic.Backend{to}}}}
+		s.Versions = map[traffic.Target]*catalog.Service{to.Target(): versions[backend]}
+		w := newWorldOfClusters(s)
+		w.Conditions.Policies.Set("shop/search", catalog.Policy{PanicThresholdPercent: new(uint32(50))})
+		lost := Outage{us1}
+		share := failingShare(lost.service(s), lost.conditions(w.Conditions), catalog.Locality{Region: "us", Zone: "a"})
+		isSafe := keepsHealthyRegion(s, w.Conditions, lost)
+		if isSafe != (backend == "search") || isSafe && share > 0 {
+			t.Errorf("with a route to %s, panic mode is ruled out: %t, and it fails %g of the requests", backend, isSafe, share)
+		}
 	}
 }
 

@@ -2,8 +2,10 @@ package whatif
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/locality"
 )
 
@@ -29,9 +31,15 @@ func panicProblem(s *catalog.Service, before, during *catalog.Conditions, lost O
 }
 
 // keepsHealthyRegion reports whether all endpoints of some region would stay healthy and in use, which rules out panic mode.
+// It is false if a route leads to other endpoints, or selects some of the service's own by their cluster or port.
 func keepsHealthyRegion(s *catalog.Service, c *catalog.Conditions, lost Outage) bool {
-	if len(s.Versions) > 0 || c.Topology.Separate() {
+	if c.Topology.Separate() {
 		return false
+	}
+	for target := range s.Versions {
+		if target != (traffic.Target{Service: traffic.Name(s.Name)}) || !hasSamePortsEverywhere(s) {
+			return false
+		}
 	}
 	policy, _ := c.Policy(s.Name)
 	for i := range s.Backends {
@@ -42,6 +50,10 @@ func keepsHealthyRegion(s *catalog.Service, c *catalog.Conditions, lost Outage) 
 		}
 	}
 	return false
+}
+
+func hasSamePortsEverywhere(s *catalog.Service) bool {
+	return !slices.ContainsFunc(s.Backends, func(b catalog.Backend) bool { return b.Set == nil || !slices.Equal(b.Set.Ports, s.Ports) })
 }
 
 // isWhollyHealthy reports whether a service has endpoints in a region, and all of them are healthy.

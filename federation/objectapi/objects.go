@@ -65,19 +65,19 @@ func NameOf(o *catalog.Object) string { return o.Name }
 
 // mayBeNewerInRaft returns the region's objects of some kinds, or of all, ordered by key. If the catalog has caught up with Raft,
 // it returns only the few that the catalog has rejected.
-func (s *Store) mayBeNewerInRaft(kinds []catalog.ObjectKind) (stored []*catalog.Object) {
-	known := s.Catalog.Version(s.Self.Region)
-	caughtUp := false
-	s.Raft.Read(func(st *state.State) {
-		if caughtUp = st.Version() == known && known != (catalog.Version{}); !caughtUp {
-			stored = st.Objects(kinds...)
-		}
-	})
-	if !caughtUp {
-		return stored
+func (s *Store) mayBeNewerInRaft(kinds []catalog.ObjectKind) []*catalog.Object {
+	var version catalog.Version
+	s.Raft.Read(func(st *state.State) { version = st.Version() })
+	if version == (catalog.Version{}) || version != s.Catalog.Version(s.Self.Region) {
+		return s.allInRaft(kinds...)
 	}
 	isOtherKind := func(o *catalog.Object) bool { return len(kinds) > 0 && !slices.Contains(kinds, o.Kind) }
 	return slices.DeleteFunc(s.Catalog.RejectedOwn(), isOtherKind)
+}
+
+func (s *Store) allInRaft(kinds ...catalog.ObjectKind) (all []*catalog.Object) {
+	s.Raft.Read(func(st *state.State) { all = st.Objects(kinds...) })
+	return all
 }
 
 func (s *Store) inRaft(key catalog.ObjectKey) (o *catalog.Object) {

@@ -38,7 +38,14 @@ type Snapshot struct {
 // Snapshot returns what check needs.
 func (d *Reconciler) Snapshot() feature.Snapshot {
 	var snapshot Snapshot
-	inEffect := d.Members.Catalog.Objects() // before the state, which has every write of this region first
+	var inEffect []*catalog.Object // read before the state, which has every write of this region first
+	for _, other := range d.Members.UnadoptedObjects() {
+		if o := d.Members.Catalog.Object(other.ObjectKey); o != nil {
+			inEffect = append(inEffect, o)
+		}
+	}
+	slices.SortFunc(inEffect, catalog.CompareObjects)
+	inEffect = slices.Compact(inEffect)
 	now := d.Now()
 	takesBack := d.mayHaveLostWrites(now)
 	d.Region.Read(func(s *state.State) {

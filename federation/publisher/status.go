@@ -3,6 +3,7 @@ package publisher
 import (
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/federator/federator/catalog"
@@ -29,18 +30,18 @@ const faultPrefix = 200
 // SourceProblems compares the sources of this replica with what its cluster has published.
 func (p *Publisher) SourceProblems() []SourceStatus {
 	cluster, replicas := p.lease()
-	published := p.Published()
+	published := sync.OnceValue(p.Published) // a healthy source does not need them
 	publishes := func(origin string) bool {
-		return slices.ContainsFunc(published, func(b catalog.Backend) bool { return b.Set.Source == origin })
+		return slices.ContainsFunc(published(), func(b catalog.Backend) bool { return b.Set.Source == origin })
 	}
 	var out []SourceStatus
 	hasFile := slices.ContainsFunc(p.Feeds, func(f *Feed) bool { return f.Origin == fileOrigin })
-	if !hasFile && publishes(fileOrigin) && len(candidates(p.Self.Cluster, replicas)) > 1 { // the cluster has several replicas
+	if !hasFile && len(candidates(p.Self.Cluster, replicas)) > 1 && publishes(fileOrigin) { // the cluster has several replicas
 		out = append(out, SourceStatus{Origin: fileOrigin, Missing: true})
 	}
 	_, isOwner := p.ownership()
 	for _, src := range p.copyFeeds() {
-		src.nothingPublished = !publishes(src.Origin)
+		src.nothingPublished = (src.latest.Err != nil || src.latest.NoServices != "") && !publishes(src.Origin)
 		status := SourceStatus{Origin: src.Origin}
 		fault := src.fault()
 		isRecorded := strings.Contains(cluster.SourceError, fault[:min(len(fault), faultPrefix)])
@@ -49,7 +50,7 @@ func (p *Publisher) SourceProblems() []SourceStatus {
 			status.Fault, status.Since = fault, src.latest.StaleSince
 		// Compare a non-owner's file with what is published. Skip that without a leader, because edits cannot be published then.
 		case fault == "" && src.Origin == fileOrigin && !isOwner && p.HaveLeader():
-			status.Difference = p.difference(src, published)
+			status.Difference = p.difference(src, published())
 			status.Networks = p.networksDiffer(src, cluster)
 		}
 		if status.Fault != "" || status.Networks || status.Difference.String() != "" {

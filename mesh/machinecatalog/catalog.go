@@ -49,6 +49,44 @@ func New(federation *catalog.Catalog) *Catalog {
 	return c
 }
 
+// ForOneCall returns an index that answers only for one destination, and follows no changes. It reads just the services that list
+// the address, and the routes that lead to those. For a call to a name, the address is invalid, and no service is read.
+func ForOneCall(federation *catalog.Catalog, to netip.Addr) *Catalog {
+	changes := catalog.Changes{Conditions: true}
+	if to.IsValid() {
+		changes.Services = servicesAt(federation.Services(), to)
+	}
+	c := New(federation)
+	c.active = true
+	c.conditions = federation.Conditions() // so that apply finds no change of the networks, and does not read every service
+	c.defaults = egress.NewDefaults(c.conditions.Defaults)
+	c.apply(changes)
+	return c
+}
+
+func servicesAt(all []*catalog.Service, address netip.Addr) (names []catalog.ServiceName) {
+	listsAddress := map[catalog.ServiceName]bool{}
+	for _, s := range all {
+		for i := range s.Backends {
+			for e := range s.Backends[i].WithWithheld() {
+				if e.Address == address {
+					listsAddress[s.Name] = true
+				}
+			}
+		}
+	}
+	for _, s := range all {
+		isNeeded := listsAddress[s.Name]
+		for _, version := range s.Versions {
+			isNeeded = isNeeded || version != nil && listsAddress[version.Name]
+		}
+		if isNeeded {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // Apply reads what has changed in the federation, and returns which results of the machines' lookups may differ.
 func (c *Catalog) Apply(changed catalog.Changes) sidecar.Changes {
 	c.mu.Lock()
@@ -129,7 +167,7 @@ func (c *Catalog) apply(changed catalog.Changes) (out sidecar.Changes) {
 func (c *Catalog) Resolve(name catalog.ServiceName, key uint64) (address netip.Addr, exists bool) {
 	c.activate()
 	s := c.federation.Service(name)
-	if s == nil || !hasVirtualAddress(s) {
+	if s == nil || !HasVirtualAddress(s) {
 		return address, s != nil
 	}
 	c.mu.RLock()
@@ -137,7 +175,7 @@ func (c *Catalog) Resolve(name catalog.ServiceName, key uint64) (address netip.A
 	return c.names.address(name, key), true
 }
 
-// hasVirtualAddress is false if clients choose the endpoint themselves, or send packets that are not captured.
-func hasVirtualAddress(s *catalog.Service) bool {
+// HasVirtualAddress is false if clients choose the endpoint themselves, or send packets that are not captured.
+func HasVirtualAddress(s *catalog.Service) bool {
 	return !s.Headless && !slices.ContainsFunc(s.Ports, func(p catalog.Port) bool { return p.Protocol != catalog.TCP })
 }

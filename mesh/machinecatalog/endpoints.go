@@ -55,7 +55,7 @@ func (x *endpoints) set(name catalog.ServiceName, s *catalog.Service, topology *
 	}
 	backends := sidecar.InNetwork(s, topology)
 	x.peers.Set(name, backends, func(*catalog.EndpointSet, sidecar.Peer) bool { return true }, time.Now())
-	if s != nil && !hasVirtualAddress(s) {
+	if s != nil && !HasVirtualAddress(s) {
 		next.direct = portsOf(backends)
 	}
 	for at := range next.direct {

@@ -53,6 +53,9 @@ type addressPlan struct {
 	topology *catalog.Topology
 }
 
+// clusterName identifies a cluster while two regions may claim its name.
+type clusterName struct{ region, cluster string }
+
 // inNetwork is an address or a prefix together with the network in which it is valid.
 type inNetwork[T comparable] struct {
 	network string
@@ -62,10 +65,13 @@ type inNetwork[T comparable] struct {
 // sharedClientPrefixes reports client networks that are in the services files of two clusters. Those of
 // Kubernetes clusters are compared by [addressPlan.overlappingClusters].
 func (plan addressPlan) sharedClientPrefixes() []feature.Problem {
-	onlyFromFile := map[string]bool{} // whether all exports of a cluster come from a services file
+	if !slices.ContainsFunc(plan.clusters, func(c ClusterView) bool { return len(c.Prefixes) > 0 }) {
+		return nil
+	}
+	onlyFromFile := map[clusterName]bool{} // whether all exports of a cluster come from a services file
 	for _, s := range plan.services {
 		for _, b := range s.Backends {
-			key := b.Region + "/" + b.Set.Cluster
+			key := clusterName{b.Region, b.Set.Cluster}
 			soFar, known := onlyFromFile[key]
 			onlyFromFile[key] = b.Set.Source == file.SourceName && (soFar || !known)
 		}
@@ -73,7 +79,7 @@ func (plan addressPlan) sharedClientPrefixes() []feature.Problem {
 	var out []feature.Problem
 	firstListedBy := map[inNetwork[netip.Prefix]]string{}
 	for _, c := range plan.clusters {
-		if !onlyFromFile[c.Region+"/"+c.Name] {
+		if !onlyFromFile[clusterName{c.Region, c.Name}] {
 			continue
 		}
 		name := c.Name + " of " + c.Region
@@ -160,15 +166,17 @@ type commonService struct {
 
 // overlaps returns one overlap for each pair of clusters that export the same endpoints, sorted by region and cluster.
 func overlaps(services []*catalog.Service, topology *catalog.Topology) []*overlap {
-	exporters := map[string]*exporter{}
-	found := map[[2]string]*overlap{}
+	exporters := map[clusterName]*exporter{}
+	found := map[[2]clusterName]*overlap{}
 	for _, s := range services {
 		for _, b := range s.Backends {
-			key := b.Region + "/" + b.Set.Cluster
-			if exporters[key] == nil {
-				exporters[key] = &exporter{region: b.Region, cluster: b.Set.Cluster, source: b.Set.Source}
+			key := clusterName{b.Region, b.Set.Cluster}
+			e := exporters[key]
+			if e == nil {
+				e = &exporter{region: b.Region, cluster: b.Set.Cluster, source: b.Set.Source}
+				exporters[key] = e
 			}
-			exporters[key].endpoints += len(b.Set.Endpoints)
+			e.endpoints += len(b.Set.Endpoints)
 		}
 		for pair, addresses := range sharedEndpoints(s, topology) {
 			o := found[pair]
@@ -186,33 +194,62 @@ func overlaps(services []*catalog.Service, topology *catalog.Topology) []*overla
 	})
 }
 
-// sharedEndpoints returns the addresses of s that two clusters both export. The key has the two clusters as "region/cluster".
-func sharedEndpoints(s *catalog.Service, topology *catalog.Topology) map[[2]string][]string {
+// sharedEndpoints returns the addresses of s that two clusters both export, by those clusters.
+func sharedEndpoints(s *catalog.Service, topology *catalog.Topology) map[[2]clusterName][]string {
 	if len(s.Backends) < 2 || publiczone.IsPublic(s) { // the gateways of several clusters may share a load balancer
 		return nil
 	}
-	out := map[[2]string][]string{}
-	firstExporter := map[inNetwork[socket]]string{}
+	if haveSeparateRanges(s.Backends) {
+		return nil
+	}
+	out := map[[2]clusterName][]string{}
+	firstExporter := map[inNetwork[socket]]clusterName{}
 	for _, b := range s.Backends {
-		cluster := b.Region + "/" + b.Set.Cluster
+		cluster := clusterName{b.Region, b.Set.Cluster}
 		for i := range b.Set.Endpoints {
 			e := &b.Set.Endpoints[i]
-			otherCluster := ""
+			otherCluster := cluster
 			for _, sock := range socketsOf(b.Set, e) {
 				at := inNetwork[socket]{topology.NetworkOf(b.Region), sock}
-				if firstExporter[at] == "" {
+				if first, known := firstExporter[at]; !known {
 					firstExporter[at] = cluster
-				} else if firstExporter[at] != cluster {
-					otherCluster = firstExporter[at]
+				} else if first != cluster {
+					otherCluster = first
 				}
 			}
-			if otherCluster != "" {
-				pair := [2]string{otherCluster, cluster}
+			if otherCluster != cluster {
+				pair := [2]clusterName{otherCluster, cluster}
 				out[pair] = append(out[pair], e.Address.String())
 			}
 		}
 	}
 	return out
+}
+
+// haveSeparateRanges reports whether no backend has an address between the lowest and the highest of another. That is usual,
+// because each cluster has networks of its own, and it spares the comparison of single endpoints.
+func haveSeparateRanges(backends []catalog.Backend) bool {
+	type addressRange struct{ low, high netip.Addr }
+	earlier := make([]addressRange, 0, 16)
+	for i := range backends {
+		var r addressRange
+		for j := range backends[i].Set.Endpoints {
+			address := backends[i].Set.Endpoints[j].Address
+			if j == 0 || address.Less(r.low) {
+				r.low = address
+			}
+			if r.high.Less(address) {
+				r.high = address
+			}
+		}
+		for _, other := range earlier {
+			if r.high.IsValid() && !r.high.Less(other.low) && !other.high.Less(r.low) {
+				return false
+			}
+		}
+		earlier = append(earlier, r)
+	}
+	return true
 }
 
 // sameServicesFile reports whether two regions seem to share a services file: one cluster has all endpoints of the other.

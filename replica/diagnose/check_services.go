@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -146,10 +147,10 @@ func (v *View) whyUnhealthy(s *catalog.Service, region string, checkErrors map[c
 
 // checkEndpoints reports missing and failing endpoints of a service. isUnknown is true if none has a health check result yet.
 func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog.SetKey]string) (out []feature.Problem, isUnknown bool) {
-	counts := map[catalog.Health]int{}
-	total := 0
+	var counts [math.MaxUint8 + 1]int32 // by health
+	var total int32
 	for _, b := range s.Backends {
-		total += len(b.Health)
+		total += int32(len(b.Health))
 		for _, h := range b.Health {
 			counts[h]++
 		}
@@ -160,6 +161,9 @@ func (v *View) checkEndpoints(s *catalog.Service, checkErrors func() map[catalog
 				Expected: "at least one endpoint", Found: "the service is exported without any endpoints",
 				Action: "ignore this if it is scaled to zero; otherwise add endpoints, or stop exporting the service from that cluster"})
 		}
+	}
+	if total == counts[catalog.Healthy] {
+		return out, false
 	}
 	unproven := unprovenEndpoints(s)
 	out = append(out, unproven...)

@@ -79,6 +79,9 @@ func (v *View) checkWritesOfDeletedOperators() (out []feature.Problem) {
 			deleted[o.Name] = time.Unix(0, o.Version.HLC)
 		}
 	}
+	if len(deleted) == 0 {
+		return nil
+	}
 	reported := map[string]bool{}
 	report := func(subject, actor, did, region string, written time.Time) {
 		writer, err := identity.ParseIDString(actor)

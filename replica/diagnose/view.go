@@ -127,12 +127,12 @@ func (v *View) CountServices() {
 	for _, r := range v.Regions {
 		regions[r.Name] = r
 	}
-	clusters := map[string]*ClusterView{}
+	clusters := map[clusterName]*ClusterView{}
 	for i := range v.Clusters {
-		clusters[v.Clusters[i].Region+"/"+v.Clusters[i].Name] = &v.Clusters[i]
+		clusters[clusterName{v.Clusters[i].Region, v.Clusters[i].Name}] = &v.Clusters[i]
 	}
 	for _, r := range v.Refusals {
-		if c := clusters[r.Region+"/"+r.Cluster]; c != nil {
+		if c := clusters[clusterName{r.Region, r.Cluster}]; c != nil {
 			c.refused++
 		}
 	}
@@ -140,7 +140,7 @@ func (v *View) CountServices() {
 		lastRegion := ""
 		for i := range s.Backends {
 			b := &s.Backends[i]
-			r, c := regions[b.Region], clusters[b.Region+"/"+b.Set.Cluster]
+			r, c := regions[b.Region], clusters[clusterName{b.Region, b.Set.Cluster}]
 			if r != nil && b.Region != lastRegion { // backends are ordered by region
 				r.services++
 				lastRegion = b.Region

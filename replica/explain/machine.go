@@ -38,7 +38,9 @@ func (s *Explainer) explainMachineCall(ctx context.Context, workload string, r *
 	if err != nil {
 		return nil, err
 	}
-	c := &machineCall{machines: machinecatalog.New(s.Catalog), podCall: podCall{
+	ip, _ := netip.ParseAddr(host) // it is invalid for a name
+	ip = ip.Unmap().WithZone("")
+	c := &machineCall{machines: machinecatalog.ForOneCall(s.Catalog, ip), podCall: podCall{
 		explainer: s,
 		servers:   s.newServers(ctx),
 		from:      sidecar.PodName{Namespace: namespace},
@@ -51,8 +53,8 @@ func (s *Explainer) explainMachineCall(ctx context.Context, workload string, r *
 	if c.request, err = requestOfCall(r); err != nil {
 		return nil, err
 	}
-	if ip, notIP := netip.ParseAddr(host); notIP == nil {
-		c.to = netip.AddrPortFrom(ip.Unmap().WithZone(""), port)
+	if ip.IsValid() {
+		c.to = netip.AddrPortFrom(ip, port)
 		err = c.explainAddress()
 	} else {
 		err = c.explainName(host, port)
@@ -79,7 +81,7 @@ func (c *machineCall) explainName(host string, port uint16) error {
 	if err != nil {
 		return err
 	}
-	if address, _ := c.machines.Resolve(name, 0); !address.IsValid() {
+	if !machinecatalog.HasVirtualAddress(service) {
 		return apierror.Invalid("%s is headless or has a port other than TCP, so the program chooses an endpoint; pass that IP address", name)
 	}
 	if !slices.Contains(service.Ports, service.TCPPort(port)) {

@@ -56,7 +56,7 @@ const reasonConflicted traffic.Reason = "Conflicted"
 
 // readGatewayVerdicts adds the verdicts on the cluster's EgressGateways.
 func (s *Syncer) readGatewayVerdicts(in *input, cond *catalog.Conditions) {
-	for name, definitions := range gateway.Definitions(s.Catalog.Objects(), cond.ClusterRegion) {
+	for name, definitions := range gateway.Definitions(s.Catalog.Objects(gateway.StoredAs, gateway.CopiedAs), cond.ClusterRegion) {
 		first := definitions[0]
 		for _, d := range definitions {
 			if d.Cluster != s.Cluster {

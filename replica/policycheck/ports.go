@@ -132,6 +132,13 @@ func checkForeignBackends(s *catalog.Service) (out []feature.Problem) {
 
 // checkBackends reports the exported backends whose own policies disagree with those of their parent.
 func checkBackends(facts *feature.Facts, s *catalog.Service) (out []feature.Problem) {
+	if len(s.Versions) == 0 {
+		return nil
+	}
+	policy := serverport.MTLSOf(facts.Conditions, s)
+	if policy == nil {
+		return nil
+	}
 	add := func(p feature.Problem) {
 		if !slices.ContainsFunc(out, p.SameAs) {
 			out = append(out, p)
@@ -140,7 +147,7 @@ func checkBackends(facts *feature.Facts, s *catalog.Service) (out []feature.Prob
 	for _, link := range serverport.Governed(s) {
 		backend := link.Version
 		exported := slices.ContainsFunc(backend.Backends, func(b catalog.Backend) bool { return !b.Set.Unexported })
-		if !link.IsBackend() || !exported || !serverport.MTLSOf(facts.Conditions, s).Covers(link.Port) {
+		if !link.IsBackend() || !exported || !policy.Covers(link.Port) {
 			continue
 		}
 		subject := fmt.Sprintf("service %s, a backend of %s", backend.Name, s.Name)

@@ -34,9 +34,9 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 	for _, r := range facts.Regions {
 		known = append(known, r.Name)
 	}
-	exported := map[string]bool{catalog.DefaultPolicy: true}
+	exported := make(map[catalog.ServiceName]bool, len(facts.Services))
 	for _, s := range facts.Services {
-		exported[s.Name.String()] = true
+		exported[s.Name] = true
 	}
 	// The services of a region are unknown while its data is missing. That data always lists replicas.
 	knowsAllServices := feature.MayWrite(facts.About) && !slices.ContainsFunc(facts.Members, func(region string) bool {
@@ -56,7 +56,8 @@ func (s *Snapshot) checkPolicies(facts *feature.Facts) []feature.Problem {
 		if strays := UnknownRegions(p, known); len(strays) > 0 {
 			out = append(out, strayRegions("policy "+o.Name, feature.OfServiceNamed(o.Name), strays))
 		}
-		if knowsAllServices && !exported[o.Name] {
+		namespace, name, _ := strings.Cut(o.Name, "/")
+		if knowsAllServices && o.Name != catalog.DefaultPolicy && !exported[catalog.ServiceName{Namespace: namespace, Name: name}] {
 			out = append(out, feature.Problem{Code: codePolicyUnused, Subject: "policy " + o.Name,
 				Expected: "a service with this name",
 				Found:    "no cluster exports such a service",
@@ -107,8 +108,7 @@ func strayRegions(subject string, affects feature.Scope, strays []string) featur
 
 // checkInheritance reports the policies of earlier releases that would have another effect if they inherited.
 func checkInheritance(c *catalog.Conditions) (out []feature.Problem) {
-	for _, name := range slices.Sorted(c.Policies.Keys()) {
-		p := c.Policies.Get(name)
+	for name, p := range c.Policies.All() {
 		if name == catalog.DefaultPolicy || p.Inherit != nil || p.MeansTheSame(p.Inheriting(c.Policies.Get(catalog.DefaultPolicy))) {
 			continue
 		}
@@ -118,6 +118,7 @@ func checkInheritance(c *catalog.Conditions) (out []feature.Problem) {
 			Action:   "compare it with federator get policy default -o yaml, and apply it with inherit: true, or with inherit: false to keep it as it is",
 			Affects:  feature.OfServiceNamed(name)})
 	}
+	slices.SortFunc(out, func(a, b feature.Problem) int { return strings.Compare(a.Subject, b.Subject) })
 	return out
 }
 

@@ -120,7 +120,7 @@ func (p *Previewer) judgeEdit(ctx context.Context, e *edit) (*kindspb.Preview, e
 	}
 	// No policy of these kinds applies to an egress gateway. The calls to the external services behind it are judged by themselves.
 	tunnels := map[catalog.ServiceName]bool{}
-	for _, g := range gateway.InEffect(s.Catalog.Objects(), j.before.Conditions.ClusterRegion) {
+	for _, g := range gateway.InEffect(s.Catalog.Objects(gateway.StoredAs, gateway.CopiedAs), j.before.Conditions.ClusterRegion) {
 		tunnels[g.Service] = true
 	}
 	j.before.Services = slices.DeleteFunc(slices.Clone(j.before.Services), func(s *catalog.Service) bool { return tunnels[s.Name] })
