@@ -3,12 +3,12 @@ package catalog
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/traffic"
-	"github.com/federator/federator/internal/lists"
 )
 
 // The kinds of access policies. Like [KindMTLS] they are accepted from every region: a region that
@@ -26,11 +26,17 @@ const (
 
 // accessStore keeps the decoded access policies between rebuilds of the [Conditions], so that each version is decoded once.
 type accessStore struct {
-	decoded map[objectVersionKey]*access.Object
-	set     *access.Set
-	// inEffect holds the objects of set in the order of their keys.
-	inEffect []*access.Object
-	ignored  []access.Status
+	decoded map[ObjectKey]decodedAccess
+	ignored map[ObjectKey]access.Status
+}
+
+type decodedAccess struct {
+	version ObjectVersion
+	*access.Object
+}
+
+func newAccessStore() accessStore {
+	return accessStore{decoded: map[ObjectKey]decodedAccess{}, ignored: map[ObjectKey]access.Status{}}
 }
 
 // accessOrigin reads the key of an object, and returns false if it is not an access policy.
@@ -53,36 +59,37 @@ func accessOrigin(k ObjectKey) (o traffic.Origin, ok bool) {
 	return o, ok
 }
 
-// noteAccess adds the access policies to cond, which must already have the defaults. withMTLS is true if cond has a new map of mTLS
-// policies, with only those that admins wrote with the command line. Those of the clusters are then added to it.
-func (c *Catalog) noteAccess(cond *Conditions, withMTLS bool) {
-	next := accessStore{decoded: map[objectVersionKey]*access.Object{}, set: c.access.set}
-	for _, o := range lists.FlatMap([]ObjectKind{KindAccessPolicy, KindClusterAccessPolicy, KindClusterMTLS}, c.objects.ofKind) {
-		origin, ok := accessOrigin(o.ObjectKey)
-		if !ok || o.Deleted {
-			continue
-		}
-		id := objectVersionKey{o.ObjectKey, o.Version}
-		decoded := c.access.decoded[id]
-		if decoded == nil {
-			decoded = access.Decode(origin, o.Spec)
-		}
-		next.decoded[id] = decoded
-		if refusal := c.accessRefusal(origin, o.Version.Region); refusal != "" {
-			notAllowed := traffic.Condition{Reason: traffic.NotAllowed, Message: refusal}
-			next.ignored = append(next.ignored, access.Status{Origin: origin, Acceptance: notAllowed})
-			continue
-		}
-		next.inEffect = append(next.inEffect, decoded)
-		if withMTLS && decoded.MTLS != nil && decoded.MTLS.Required {
-			cond.requireMTLS(origin.Namespace+"/"+origin.Name, decoded.MTLS)
+// noteAccess brings the access policies of cond up to date, which must already have the defaults. It visits only the changed
+// objects, unless the right to write them may have changed.
+func (c *Catalog) noteAccess(d *dirty, cond *Conditions) {
+	keys := slices.Collect(maps.Keys(d.objects))
+	if d.affectsKinds() {
+		keys = slices.AppendSeq(keys, maps.Keys(c.access.decoded))
+	}
+	for _, k := range keys {
+		if origin, ok := accessOrigin(k); ok {
+			cond.Access = cond.Access.With(origin, c.readAccess(k, origin))
 		}
 	}
-	next.inEffect = append(next.inEffect, cond.Defaults.Access()...)
-	if !slices.Equal(next.inEffect, c.access.inEffect) {
-		next.set = access.NewSet(next.inEffect)
+	cond.Access = cond.Access.WithDefaults(cond.Defaults.Access())
+}
+
+// readAccess returns the current version of an access policy, or nil if it does not exist or is ignored.
+func (c *Catalog) readAccess(k ObjectKey, origin traffic.Origin) *access.Object {
+	delete(c.access.ignored, k)
+	o := c.objects.find(k)
+	if o == nil || o.Deleted {
+		delete(c.access.decoded, k)
+		return nil
 	}
-	c.access, cond.Access = next, next.set
+	if old, known := c.access.decoded[k]; !known || old.version != o.Version {
+		c.access.decoded[k] = decodedAccess{o.Version, access.Decode(origin, o.Spec)}
+	}
+	if refusal := c.accessRefusal(origin, o.Version.Region); refusal != "" {
+		c.access.ignored[k] = access.Status{Origin: origin, Acceptance: traffic.Condition{Reason: traffic.NotAllowed, Message: refusal}}
+		return nil
+	}
+	return c.access.decoded[k].Object
 }
 
 // accessRefusal returns the reason why a cluster's object is ignored, or "". An AccessPolicy needs no export rule, because it only

@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -16,17 +17,10 @@ import (
 // the conditions and on services.
 func (c *Catalog) AccessStatuses(trustDomain string) []access.Status {
 	c.mu.RLock()
-	cond, all := c.cond, slices.Clone(c.access.ignored)
+	cond, all := c.cond, slices.Collect(maps.Values(c.access.ignored))
 	c.mu.RUnlock()
-	if cond.Access == nil {
-		return all
-	}
-	byNamespace := map[string][]*Service{}
-	for _, s := range c.Services() {
-		byNamespace[s.Name.Namespace] = append(byNamespace[s.Name.Namespace], s)
-	}
 	for _, o := range cond.Access.All() {
-		all = append(all, cond.AccessStatus(o, byNamespace[o.Namespace], trustDomain))
+		all = append(all, cond.AccessStatus(o, c.ServicesIn(o.Namespace), trustDomain))
 	}
 	slices.SortFunc(all, func(a, b access.Status) int { return a.Origin.Compare(b.Origin) })
 	return all

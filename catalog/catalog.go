@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -100,6 +101,7 @@ func NewWithDrills(region, authority string, drills DrillStore) *Catalog {
 		ruleSpecs: map[string]ExportRule{},
 		cond:      &Conditions{},
 		policies:  newPolicyIndex(),
+		access:    newAccessStore(),
 		watches:   map[*Watch]struct{}{},
 	}
 	c.objects = acceptedObjects{objects: newObjects(), records: &c.records}
@@ -318,8 +320,21 @@ func (c *Catalog) Service(name ServiceName) *Service {
 func (c *Catalog) Services() []*Service {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	services := slices.Grow([]*Service(nil), len(c.services.entries))
-	for _, e := range c.services.orderedEntries() {
+	return servedOf(c.services.orderedEntries())
+}
+
+// ServicesIn returns the part of [Catalog.Services] that is in one namespace.
+func (c *Catalog) ServicesIn(namespace string) []*Service {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	entries := c.services.orderedEntries()
+	entries = entries[sort.Search(len(entries), func(i int) bool { return entries[i].name.Namespace >= namespace }):]
+	return servedOf(entries[:sort.Search(len(entries), func(i int) bool { return entries[i].name.Namespace > namespace })])
+}
+
+func servedOf(entries []*serviceEntry) []*Service {
+	services := slices.Grow([]*Service(nil), len(entries))
+	for _, e := range entries {
 		if e.served != nil {
 			services = append(services, e.served)
 		}

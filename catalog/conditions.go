@@ -22,6 +22,9 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 		Policies:      c.cond.Policies,
 		PolicyOrigins: c.cond.PolicyOrigins,
 		Spreads:       c.cond.Spreads,
+		MTLS:          c.cond.MTLS,
+		Access:        c.cond.Access,
+		Defaults:      c.cond.Defaults,
 	}
 	localities := map[Locality]struct{}{}
 	for region, st := range c.records.regions {
@@ -40,17 +43,13 @@ func (c *Catalog) buildConditions(d *dirty) *Conditions {
 	cond.Localities = slices.SortedFunc(maps.Keys(localities), Locality.Compare)
 	cond.Distances = c.distances()
 	c.notePolicies(d, cond)
-	cond.MTLS = c.cond.MTLS
-	cond.Access = c.cond.Access
-	cond.Defaults = c.cond.Defaults
-	if d.affectsKinds(mtlsKinds...) {
-		d.mtls = true // tells the later steps of settle that the mTLS policies were rebuilt
-		cond.MTLS = nil
+	d.mtls = d.affectsKinds(mtlsKinds...) // tells the later steps of settle that the mTLS policies were rebuilt
+	if d.mtls {
 		c.noteDefaults(cond)
-		c.noteMTLS(cond)
 	}
-	if d.mtls || d.affectsKinds(KindAccessPolicy, KindClusterAccessPolicy) {
-		c.noteAccess(cond, d.mtls)
+	c.noteAccess(d, cond)
+	if d.mtls {
+		c.noteMTLS(cond)
 	}
 	c.drills.Apply(slices.Concat(c.objects.ofKind(KindDrill), c.objects.ofKind(KindBallot)), cond, c.now, c.wall())
 	return cond
@@ -85,7 +84,9 @@ func (c *Catalog) takesPrecedence(a, b Locality) bool {
 	return a.Compare(b) < 0
 }
 
+// noteMTLS gives cond new mTLS policies: those of the admins, and then those of the clusters, which [Catalog.noteAccess] has read.
 func (c *Catalog) noteMTLS(cond *Conditions) {
+	cond.MTLS = nil
 	for _, o := range c.objects.ofKind(KindMTLS) {
 		if o.Deleted {
 			continue
@@ -94,6 +95,12 @@ func (c *Catalog) noteMTLS(cond *Conditions) {
 			cond.MTLS = map[string]*MTLS{}
 		}
 		cond.MTLS[o.Name] = ReadMTLS(o)
+	}
+	for _, o := range c.objects.ofKind(KindClusterMTLS) {
+		_, isIgnored := c.access.ignored[o.ObjectKey]
+		if policy := c.access.decoded[o.ObjectKey].Object; policy != nil && !isIgnored && policy.MTLS.Required {
+			cond.requireMTLS(policy.Path(), policy.MTLS)
+		}
 	}
 }
 

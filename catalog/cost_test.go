@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/federator/federator/catalog/policy/access"
 )
 
 // sizedCatalog has the same services and policies in every cluster of region east.
@@ -87,6 +89,9 @@ var sizedOperations = map[string]func(*sizedCatalog){
 	"unrelated object": func(c *sizedCatalog) { c.upsert(jsonRecord(string(KindGate), "gate", Gate{})) },
 	"policy": func(c *sizedCatalog) {
 		c.write(jsonRecord(string(KindPolicy), sizedName(0).String(), Policy{OverprovisioningPercent: 100 + uint32(c.sequence)}))
+	},
+	"access policy": func(c *sizedCatalog) {
+		c.write(jsonRecord(string(KindAccessPolicy), "other/a", access.Policy{DefaultDeny: c.sequence%2 == 0}))
 	},
 	"cluster's policy": func(c *sizedCatalog) {
 		c.write(jsonRecord(string(KindClusterPolicy), "e0/shop/other", ClusterPolicy{Service: "other", CreatedAt: t0.Add(time.Duration(c.sequence))}))

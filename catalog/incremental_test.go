@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/federator/federator/catalog/policy/access"
+	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/persistent"
 )
 
@@ -202,6 +204,7 @@ func rebuildEverything(c *Catalog, now time.Time) {
 	d.rules = true
 	c.cond = &Conditions{}
 	c.policies = newPolicyIndex()
+	c.access = newAccessStore()
 	c.objects.unsettled = nil
 	c.composer.primaries.policies = persistent.Subset[Policy]{}
 	c.services.byCluster = servicesByCluster{}
@@ -217,6 +220,29 @@ func rebuildEverything(c *Catalog, now time.Time) {
 		c.lapse(cluster, o, now, d)
 	}
 	c.settle(d)
+}
+
+// checkShortcuts compares the methods that return a part of a list with a filter of the whole list.
+func checkShortcuts(t *testing.T, c *Catalog) {
+	cond, services := c.Conditions(), c.Services()
+	spreads := func(p Policy) bool { return p.SpreadWithin != nil }
+	want := lists.Filter(services, func(s *Service) bool {
+		policy, _ := cond.Policy(s.Name)
+		return spreads(policy)
+	})
+	if got := cond.WithPolicy(services, spreads); !slices.Equal(got, want) {
+		t.Fatalf("WithPolicy returns %v, want %v", got, want)
+	}
+	if got := slices.Concat(c.ServicesIn("other"), c.ServicesIn("none"), c.ServicesIn("shop")); !slices.Equal(got, services) {
+		t.Fatalf("the namespaces have the services %v, want %v", got, services)
+	}
+	all := c.TrafficStatuses()
+	for _, status := range all {
+		want := lists.Filter(all, func(other traffic.Status) bool { return other.Origin.Path() == status.Origin.Path() })
+		if got := c.TrafficStatuses(status.Origin.Path()); !reflect.DeepEqual(got, want) {
+			t.Fatalf("%s has the statuses %+v, want %+v", status.Origin, got, want)
+		}
+	}
 }
 
 // withChanges returns the objects that a reader of the journal has after some changes.
@@ -250,6 +276,7 @@ func TestIncrementalUpdatesEqualAFullRebuild(t *testing.T) {
 			if listed := w.c.ObjectsSince(revision); !slices.Equal(withChanges(before.Objects, listed), got.Objects) {
 				t.Fatalf("seed %d, step %d: the journal lists only %v", seed, step, listed.Keys)
 			}
+			checkShortcuts(t, w.c)
 			rebuildEverything(w.c, w.now)
 			rebuilt := viewOf(w.c)
 			if !reflect.DeepEqual(got, rebuilt) {

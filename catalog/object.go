@@ -149,6 +149,9 @@ type Policy struct {
 	SingleWriter bool `json:"singleWriter,omitempty" protocol:"25"`
 }
 
+// HasCapacity reports whether the policy declares a capacity.
+func (p Policy) HasCapacity() bool { return p.Capacity != nil }
+
 // Allows reports whether [Policy.FailoverRegions] lets a region serve.
 func (p *Policy) Allows(region string) bool {
 	return len(p.FailoverRegions) == 0 || slices.Contains(p.FailoverRegions, region)

@@ -1,8 +1,10 @@
 package catalog
 
 import (
+	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/catalog/policy/traffic"
@@ -32,8 +34,8 @@ type trafficIndex struct {
 	// bySubject has objects by the services that they govern (their subjects): a route's parents, or a policy's targets.
 	bySubject objectIndex[traffic.Name]
 	byBackend objectIndex[traffic.Name]
-	// routes has routes by their names, and routePolicies the policies that target those names.
-	routes, routePolicies objectIndex[traffic.Name]
+	// byName has all objects by their own names, and routePolicies has policies by the names of the routes that they target.
+	byName, routePolicies objectIndex[traffic.Name]
 	grants                objectIndex[string]
 	namespaces            namespacePolicies
 	statuses              map[ServiceName][]traffic.Status
@@ -48,7 +50,7 @@ func newTrafficIndex() trafficIndex {
 	return trafficIndex{
 		decoded: map[ObjectKey]decodedTraffic{}, statuses: map[ServiceName][]traffic.Status{},
 		bySubject: objectIndex[traffic.Name]{}, byBackend: objectIndex[traffic.Name]{},
-		routes: objectIndex[traffic.Name]{}, routePolicies: objectIndex[traffic.Name]{}, grants: objectIndex[string]{},
+		byName: objectIndex[traffic.Name]{}, routePolicies: objectIndex[traffic.Name]{}, grants: objectIndex[string]{},
 		namespaces: newNamespacePolicies(),
 	}
 }
@@ -87,11 +89,9 @@ func (x *trafficIndex) link(o *traffic.Object, present bool, affected map[Servic
 	}
 	for _, name := range o.TargetRoutes() {
 		x.routePolicies.set(name, o, present)
-		addSubjects(x.routes[name], affected)
+		addSubjects(x.byName[name], affected)
 	}
-	if o.Route != nil {
-		x.routes.set(traffic.Name{Namespace: o.Namespace, Name: o.Name}, o, present)
-	}
+	x.byName.set(traffic.Name{Namespace: o.Namespace, Name: o.Name}, o, present)
 	if o.Grant != nil {
 		x.grants.set(o.Namespace, o, present)
 		for backend, routes := range x.byBackend {
@@ -153,14 +153,11 @@ func (c *Catalog) TrafficStatuses(paths ...string) (all []traffic.Status) {
 		traffic.Origin
 		ref int // the index among the object's parents or targets
 	}
-	expected := 0
-	if len(paths) == 0 {
-		expected = len(c.composer.traffic.decoded)
-	}
-	all = slices.Grow(all, expected)
-	hasStatus := make(map[reference]bool, expected)
-	for _, statuses := range c.composer.traffic.statuses {
-		for _, s := range statuses {
+	objects, services := c.composer.traffic.withPaths(paths)
+	all = slices.Grow(all, len(objects))
+	hasStatus := make(map[reference]bool, len(objects))
+	for name := range services {
+		for _, s := range c.composer.traffic.statuses[name] {
 			if isWanted(s.Origin) {
 				all = append(all, s)
 				hasStatus[reference{s.Origin, s.Ref}] = true
@@ -168,10 +165,7 @@ func (c *Catalog) TrafficStatuses(paths ...string) (all []traffic.Status) {
 		}
 	}
 	// The statuses above are stored by service. Add those of objects and references that lead to no service.
-	for _, o := range c.composer.traffic.decoded {
-		if !isWanted(o.Origin) {
-			continue
-		}
+	for _, o := range objects {
 		if o.Invalid != "" && len(o.Subjects())+len(o.MissingTargets()) == 0 {
 			all = append(all, traffic.Status{Origin: o.Origin, Acceptance: traffic.Condition{Reason: traffic.UnsupportedValue, Message: o.Invalid}})
 		}
@@ -186,4 +180,30 @@ func (c *Catalog) TrafficStatuses(paths ...string) (all []traffic.Status) {
 	}
 	slices.SortFunc(all, traffic.Status.Compare)
 	return all
+}
+
+// withPaths returns the objects with one of some paths, or all for none, and at least the services in which those have a status.
+func (x *trafficIndex) withPaths(paths []string) (objects []*traffic.Object, services iter.Seq[ServiceName]) {
+	if len(paths) == 0 {
+		for _, o := range x.decoded {
+			objects = append(objects, o.Object)
+		}
+		return objects, maps.Keys(x.statuses)
+	}
+	subjects := map[ServiceName]struct{}{}
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(paths))) {
+		namespace, name, _ := strings.Cut(path, "/")
+		named := x.byName[traffic.Name{Namespace: namespace, Name: name}]
+		objects = slices.AppendSeq(objects, maps.Keys(named))
+		addSubjects(named, subjects)
+	}
+	for _, o := range objects {
+		if o.CoversNamespace() {
+			return objects, maps.Keys(x.statuses)
+		}
+		for _, route := range o.TargetRoutes() {
+			addSubjects(x.byName[route], subjects)
+		}
+	}
+	return objects, maps.Keys(subjects)
 }

@@ -6,11 +6,13 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/federator/federator/catalog/policy/access"
 	"github.com/federator/federator/catalog/policy/defaults"
 	"github.com/federator/federator/catalog/policy/traffic"
+	"github.com/federator/federator/internal/lists"
 	"github.com/federator/federator/internal/persistent"
 )
 
@@ -284,12 +286,31 @@ type Conditions struct {
 // Policy returns the policy in force for a service: its own, or the default, or
 // the zero Policy. The second result is the policy's name, "" if none applies.
 func (c *Conditions) Policy(name ServiceName) (Policy, string) {
-	for _, n := range []string{name.String(), DefaultPolicy} {
-		if p, ok := c.Policies.Lookup(n); ok {
-			return p, n
-		}
+	own := name.String()
+	if p, ok := c.Policies.Lookup(own); ok {
+		return p, own
+	}
+	if p, ok := c.Policies.Lookup(DefaultPolicy); ok {
+		return p, DefaultPolicy
 	}
 	return Policy{}, ""
+}
+
+// WithPolicy returns those of some services whose policy passes a test, which the zero Policy must fail. Usually few policies pass
+// it, and this is then much faster than calling [Conditions.Policy] for each service.
+func (c *Conditions) WithPolicy(services []*Service, passes func(Policy) bool) []*Service {
+	byDefault := passes(c.Policies.Get(DefaultPolicy))
+	exceptions := map[ServiceName]bool{}
+	for written, p := range c.Policies.All() {
+		if passes(p) != byDefault {
+			namespace, name, _ := strings.Cut(written, "/")
+			exceptions[ServiceName{namespace, name}] = true
+		}
+	}
+	if !byDefault && len(exceptions) == 0 {
+		return nil
+	}
+	return lists.Filter(services, func(s *Service) bool { return exceptions[s.Name] != byDefault })
 }
 
 // Place returns a client's locality by the longest prefix that contains its address, and that prefix, which is invalid if none

@@ -148,9 +148,8 @@ func (x *Service) run(ctx context.Context) error {
 	var readers exchange.Pollers
 	defer readers.Wait()
 	var policies persistent.Subset[catalog.Policy]
-	declaresCapacity := func(p catalog.Policy) bool { return p.Capacity != nil }
 	for ctx.Err() == nil {
-		x.needed.Store(len(policies.Update(x.Catalog.Conditions().Policies, declaresCapacity)) > 0)
+		x.needed.Store(len(policies.Update(x.Catalog.Conditions().Policies, catalog.Policy.HasCapacity)) > 0)
 		var regions []string
 		if x.needed.Load() {
 			regions = append([]string{x.Region}, x.Members.Others()...)

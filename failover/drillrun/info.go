@@ -123,12 +123,15 @@ func describeIgnored(spared map[string][]string) string {
 // policiesByGate returns the policies that name each gate.
 func policiesByGate(c *catalog.Conditions) map[string][]string {
 	out := map[string][]string{}
-	for _, policy := range slices.Sorted(c.Policies.Keys()) {
-		if safety := c.Policies.Get(policy).Safety; safety != nil {
-			for _, gate := range safety.Gates {
-				out[gate] = append(out[gate], policy)
+	for name, policy := range c.Policies.All() {
+		if policy.Safety != nil {
+			for _, gate := range policy.Safety.Gates {
+				out[gate] = append(out[gate], name)
 			}
 		}
+	}
+	for _, names := range out {
+		slices.Sort(names)
 	}
 	return out
 }

@@ -125,8 +125,8 @@ func Analyze(w World, outages []Outage, only catalog.ServiceName) *whatifpb.Anal
 	loadDoubts := make([][]string, len(services))
 	var down []string
 	anyWorks := false
-	for i, f := range footprintsOf(services, w.Conditions, nil) {
-		s := f.service
+	for i, s := range services {
+		f := footprintOf(s, w.Conditions, nil)
 		loadDoubts[i] = LoadDoubts(s, w.Conditions, w.Callers)
 		anyWorks = anyWorks || len(f.remaining) > 0
 		if f.outside && len(f.remaining) == 0 {

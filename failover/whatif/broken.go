@@ -195,7 +195,7 @@ func (w *World) breaks(lost Outage, footprints []footprint) []Break {
 		case len(f.remaining) == 0 && s.Primary != nil:
 			add(Break{Service: s.Name, Cause: Promotion, last: NeedsPromotion(s.Primary)})
 		case len(f.remaining) > 0:
-			if problem := panicProblem(s, w.Conditions, during, lost); problem != "" {
+			if problem := panicProblem(f, w.Conditions, during, lost); problem != "" {
 				add(Break{Service: s.Name, Cause: Panic, last: problem})
 			}
 		case f.outside:

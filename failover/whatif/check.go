@@ -34,10 +34,7 @@ func (Snapshot) Examine(facts *feature.Facts) (out []feature.Problem) {
 		return out
 	}
 	var unknown []feature.Problem
-	for _, s := range facts.Services {
-		if policy, _ := c.Policy(s.Name); policy.Capacity == nil {
-			continue
-		}
+	for _, s := range c.WithPolicy(facts.Services, catalog.Policy.HasCapacity) {
 		if p, exists := demandProblem(s, c); exists && len(unknown) < maxProblems {
 			unknown = append(unknown, p)
 		}
@@ -89,7 +86,7 @@ func weakness(s *catalog.Service, c *catalog.Conditions) string {
 			return "it has no usable endpoint outside " + place.String()
 		}
 		during := lost.conditions(c)
-		if problem := panicProblem(s, c, during, lost); problem != "" {
+		if problem := panicProblem(footprintOf(s, c, lost), c, during, lost); problem != "" {
 			return "it " + problem
 		}
 		if fills := Overloads(lost.service(s), during); len(fills) > 0 {

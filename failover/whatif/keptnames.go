@@ -49,12 +49,13 @@ func keepsName(s *catalog.Service, region string) bool {
 // keptNameNotes says for which services the calls to a kept name would not do what the analysis shows.
 func keptNameNotes(services []*catalog.Service, c *catalog.Conditions) (notes []string) {
 	var unsteered, partly []string
-	for _, s := range services {
-		policy, _ := c.Policy(s.Name)
-		isSteered := policy.Capacity != nil || len(policy.Weights) > 0 || policy.HasFixedOrder()
-		if isSteered && slices.ContainsFunc(s.Backends, followsOnlyHealth) {
+	steers := func(p catalog.Policy) bool { return p.Capacity != nil || len(p.Weights) > 0 || p.HasFixedOrder() }
+	for _, s := range c.WithPolicy(services, steers) {
+		if slices.ContainsFunc(s.Backends, followsOnlyHealth) {
 			unsteered = append(unsteered, s.Name.String())
 		}
+	}
+	for _, s := range services {
 		isKept := func(b catalog.Backend) bool { return b.Set.KeptName() != "" }
 		isNotKept := func(b catalog.Backend) bool { return b.Set != nil && b.Set.Source == "kube" && !isKept(b) }
 		if slices.ContainsFunc(s.Backends, isKept) && slices.ContainsFunc(s.Backends, isNotKept) {

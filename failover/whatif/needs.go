@@ -28,7 +28,7 @@ func Needs(services []*catalog.Service, c *catalog.Conditions) []Need { return n
 // needsAt is like [Needs], for a multiple of the demand.
 func needsAt(services []*catalog.Service, c *catalog.Conditions, factor float64) []Need {
 	var needs []Need
-	for _, s := range services {
+	for _, s := range c.WithPolicy(services, catalog.Policy.HasCapacity) {
 		byVersion := map[catalog.ServiceName][]catalog.Demand{}
 		for _, d := range scaled(demandOf(s, c), factor) {
 			byVersion[d.Version] = append(byVersion[d.Version], d)

@@ -122,7 +122,7 @@ func TestKeepsHealthyRegionFollowsRoutes(t *testing.T) {
 		w.Conditions.Policies.Set("shop/search", catalog.Policy{PanicThresholdPercent: new(uint32(50))})
 		lost := Outage{us1}
 		share := failingShare(lost.service(s), lost.conditions(w.Conditions), catalog.Locality{Region: "us", Zone: "a"})
-		isSafe := keepsHealthyRegion(s, w.Conditions, lost)
+		isSafe := keepsHealthyRegion(footprintOf(s, w.Conditions, lost), w.Conditions, lost)
 		if isSafe != (backend == "search") || isSafe && share > 0 {
 			t.Errorf("with a route to %s, panic mode is ruled out: %t, and it fails %g of the requests", backend, isSafe, share)
 		}

@@ -11,8 +11,9 @@ import (
 
 // panicProblem says how panic mode would fail the requests to a service that keeps some endpoints, or returns "". during are
 // the conditions of the outage. The text follows "which".
-func panicProblem(s *catalog.Service, before, during *catalog.Conditions, lost Outage) string {
-	if keepsHealthyRegion(s, before, lost) { // this spares most services the resolutions
+func panicProblem(f footprint, before, during *catalog.Conditions, lost Outage) string {
+	s := f.service
+	if keepsHealthyRegion(f, before, lost) { // this spares most services the resolutions
 		return ""
 	}
 	damaged := lost.service(s)
@@ -32,7 +33,8 @@ func panicProblem(s *catalog.Service, before, during *catalog.Conditions, lost O
 
 // keepsHealthyRegion reports whether all endpoints of some region would stay healthy and in use, which rules out panic mode.
 // It is false if a route leads to other endpoints, or selects some of the service's own by their cluster or port.
-func keepsHealthyRegion(s *catalog.Service, c *catalog.Conditions, lost Outage) bool {
+func keepsHealthyRegion(f footprint, c *catalog.Conditions, lost Outage) bool {
+	s := f.service
 	if c.Topology.Separate() {
 		return false
 	}
@@ -41,15 +43,7 @@ func keepsHealthyRegion(s *catalog.Service, c *catalog.Conditions, lost Outage) 
 			return false
 		}
 	}
-	policy, _ := c.Policy(s.Name)
-	for i := range s.Backends {
-		region := s.Backends[i].Region
-		allowed := policy.Allows(region)
-		if allowed && !lost.touches(region) && c.Reach[region] != catalog.Out && isWhollyHealthy(s, region) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(f.remaining, func(region string) bool { return !lost.touches(region) && isWhollyHealthy(s, region) })
 }
 
 func hasSamePortsEverywhere(s *catalog.Service) bool {

@@ -3,12 +3,17 @@
 package persistent
 
 import (
+	"cmp"
 	"hash/maphash"
 	"iter"
 	"reflect"
+	"strconv"
 )
 
-const fanOut = 16
+const (
+	bitsPerLevel = 4
+	fanOut       = 1 << bitsPerLevel
+)
 
 // seed is random, so that a user cannot choose keys which make the tree deep.
 var seed = maphash.MakeSeed()
@@ -17,13 +22,17 @@ var seed = maphash.MakeSeed()
 //
 // The shape of the tree depends only on the keys, so [reflect.DeepEqual] compares the contents of two maps. Two maps are == only
 // if one is an unchanged copy of the other, or both are empty.
-type Map[V any] struct{ root *node[V] }
+type Map[V any] struct{ root node[V] }
 
-// node is a leaf with one entry, or a branch with at least two entries below it. It is never changed.
+// node is empty, or a leaf with one entry, or a branch with at least two entries below it. What it points to is never changed.
 type node[V any] struct {
-	children *[fanOut]*node[V] // nil in a leaf
-	key      string
-	value    *V
+	children *[fanOut]node[V]
+	leaf     *entry[V]
+}
+
+type entry[V any] struct {
+	key   string
+	value V
 }
 
 // Of returns a Map with the entries of a built-in map.
@@ -34,28 +43,35 @@ func Of[V any](entries map[string]V) (m Map[V]) {
 	return m
 }
 
-// slot chooses a key's child at one depth. Each depth has a hash of its own, so any two keys part sooner or later.
-func slot(key string, depth int) int {
-	type step struct {
-		key   string
-		depth int
+// slot chooses the child of a key at one depth, by the next bits of its hash. If those are used up, it hashes the key with the depth,
+// so any two keys part sooner or later.
+func slot(key string, hash uint64, depth int) uint64 {
+	if depth >= 64/bitsPerLevel {
+		return maphash.String(seed, strconv.Itoa(depth)+key) % fanOut
 	}
-	return int(maphash.Comparable(seed, step{key, depth}) % fanOut)
+	return hash >> (depth * bitsPerLevel) % fanOut
 }
 
 // IsEmpty reports whether the map has no entry.
-func (m Map[V]) IsEmpty() bool { return m.root == nil }
+func (m Map[V]) IsEmpty() bool { return m == Map[V]{} }
+
+func (m Map[V]) find(key string) *entry[V] {
+	n, hash := m.root, maphash.String(seed, key)
+	for depth := 0; n.children != nil; depth++ {
+		n = n.children[slot(key, hash, depth)]
+	}
+	if n.leaf == nil || n.leaf.key != key {
+		return nil
+	}
+	return n.leaf
+}
 
 // Lookup returns the value of a key, and whether the map has that key.
 func (m Map[V]) Lookup(key string) (value V, found bool) {
-	n := m.root
-	for depth := 0; n.isBranch(); depth++ {
-		n = n.children[slot(key, depth)]
+	if e := m.find(key); e != nil {
+		return e.value, true
 	}
-	if n == nil || n.key != key {
-		return value, false
-	}
-	return *n.value, true
+	return value, false
 }
 
 // Get returns the value of a key, or the zero value.
@@ -66,14 +82,15 @@ func (m Map[V]) Get(key string) V {
 
 // Set stores a value. It does nothing if the stored one is deeply equal, so that [Map.Changed] does not report the key.
 func (m *Map[V]) Set(key string, value V) {
-	if old, found := m.Lookup(key); !found || !reflect.DeepEqual(old, value) {
-		m.root = m.root.with(key, &node[V]{key: key, value: &value}, 0)
+	next := &entry[V]{key, value}
+	if !reflect.DeepEqual(m.find(key), next) {
+		m.root = m.root.with(key, next, 0)
 	}
 }
 
 // Delete removes a key, if the map has it.
 func (m *Map[V]) Delete(key string) {
-	if _, found := m.Lookup(key); found {
+	if m.find(key) != nil {
 		m.root = m.root.with(key, nil, 0)
 	}
 }
@@ -81,7 +98,7 @@ func (m *Map[V]) Delete(key string) {
 // All yields the entries in no particular order.
 func (m Map[V]) All() iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		differences(nil, m.root, 0, func(leaf *node[V]) bool { return yield(leaf.key, *leaf.value) })
+		differences(node[V]{}, m.root, 0, func(e *entry[V]) bool { return yield(e.key, e.value) })
 	}
 }
 
@@ -91,50 +108,45 @@ func (m Map[V]) Keys() iter.Seq[string] { return m.Changed(Map[V]{}) }
 // Changed yields, once each, the keys that were set or deleted between an earlier copy and m.
 func (m Map[V]) Changed(earlier Map[V]) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		differences(earlier.root, m.root, 0, func(leaf *node[V]) bool { return yield(leaf.key) })
+		differences(earlier.root, m.root, 0, func(e *entry[V]) bool { return yield(e.key) })
 	}
 }
 
-func (n *node[V]) isBranch() bool { return n != nil && n.children != nil }
-
-// expanded returns the children of a branch. For a leaf or nil, it returns those of a branch with the same entries.
-func (n *node[V]) expanded(depth int) (children [fanOut]*node[V]) {
-	if n.isBranch() {
+// expanded returns the children of a branch. For any other node, it returns those of a branch with the same entries.
+func (n node[V]) expanded(depth int) (children [fanOut]node[V]) {
+	if n.children != nil {
 		return *n.children
 	}
-	if n != nil {
-		children[slot(n.key, depth)] = n
+	if n.leaf != nil {
+		children[slot(n.leaf.key, maphash.String(seed, n.leaf.key), depth)] = n
 	}
 	return children
 }
 
-// with returns a tree in which key has the given leaf, or none if that is nil.
-func (n *node[V]) with(key string, leaf *node[V], depth int) *node[V] {
-	if n == nil || !n.isBranch() && n.key == key {
-		return leaf
+// with returns a tree in which key has the given entry, or none if that is nil.
+func (n node[V]) with(key string, e *entry[V], depth int) node[V] {
+	if n.children == nil && (n.leaf == nil || n.leaf.key == key) {
+		return node[V]{leaf: e}
 	}
-	children, i := n.expanded(depth), slot(key, depth)
-	children[i] = children[i].with(key, leaf, depth+1)
-	var only *node[V]
+	children, i := n.expanded(depth), slot(key, maphash.String(seed, key), depth)
+	children[i] = children[i].with(key, e, depth+1)
+	var only *entry[V]
 	for _, child := range children {
-		if child == nil {
-			continue
+		if child.children != nil || child.leaf != nil && only != nil {
+			return node[V]{children: &children}
 		}
-		if only != nil || child.isBranch() {
-			return &node[V]{children: &children}
-		}
-		only = child
+		only = cmp.Or(only, child.leaf)
 	}
-	return only
+	return node[V]{leaf: only}
 }
 
-// differences calls yield with one leaf for each key in which two trees differ, and returns false once yield does. It skips the
+// differences calls yield with one entry for each key in which two trees differ, and returns false once yield does. It skips the
 // parts that the trees share.
-func differences[V any](a, b *node[V], depth int, yield func(*node[V]) bool) bool {
+func differences[V any](a, b node[V], depth int, yield func(*entry[V]) bool) bool {
 	switch {
 	case a == b:
 		return true
-	case a.isBranch() || b.isBranch():
+	case a.children != nil || b.children != nil:
 		ofA, ofB := a.expanded(depth), b.expanded(depth)
 		for i := range fanOut {
 			if !differences(ofA[i], ofB[i], depth+1, yield) {
@@ -142,10 +154,10 @@ func differences[V any](a, b *node[V], depth int, yield func(*node[V]) bool) boo
 			}
 		}
 		return true
-	case b == nil:
-		return yield(a)
+	case b.leaf == nil:
+		return yield(a.leaf)
 	}
-	return yield(b) && (a == nil || a.key == b.key || yield(a))
+	return yield(b.leaf) && (a.leaf == nil || a.leaf.key == b.leaf.key || yield(a.leaf))
 }
 
 // Subset holds the entries of a changing [Map] that pass a test. Its owner need not visit all entries after each change.

@@ -43,6 +43,9 @@ func (v *View) checkEndpointAddresses() []feature.Problem {
 	for _, o := range overlaps(plan.services, plan.topology) {
 		out = append(out, o.problems()...)
 	}
+	if !slices.ContainsFunc(plan.clusters, func(c ClusterView) bool { return len(c.Prefixes) > 0 }) {
+		return out
+	}
 	return slices.Concat(out, plan.sharedClientPrefixes(), plan.overlappingClusters())
 }
 
@@ -65,9 +68,6 @@ type inNetwork[T comparable] struct {
 // sharedClientPrefixes reports client networks that are in the services files of two clusters. Those of
 // Kubernetes clusters are compared by [addressPlan.overlappingClusters].
 func (plan addressPlan) sharedClientPrefixes() []feature.Problem {
-	if !slices.ContainsFunc(plan.clusters, func(c ClusterView) bool { return len(c.Prefixes) > 0 }) {
-		return nil
-	}
 	onlyFromFile := map[clusterName]bool{} // whether all exports of a cluster come from a services file
 	for _, s := range plan.services {
 		for _, b := range s.Backends {

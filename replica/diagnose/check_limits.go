@@ -3,6 +3,7 @@ package diagnose
 import (
 	"fmt"
 
+	"github.com/federator/federator/catalog"
 	"github.com/federator/federator/federation/feature"
 	"github.com/federator/federator/federation/limits"
 	"github.com/federator/federator/internal/problem"
@@ -37,10 +38,8 @@ func (v *View) checkLimits() (out []feature.Problem) {
 // checkTestedSize reports a federation that is larger than the largest one that has run with capacities, load reports and a drill.
 func (v *View) checkTestedSize() []feature.Problem {
 	capacities := 0
-	for _, s := range v.Services {
-		if policy, _ := v.Conditions.Policy(s.Name); policy.Capacity != nil {
-			capacities += len(s.Backends)
-		}
+	for _, s := range v.Conditions.WithPolicy(v.Services, catalog.Policy.HasCapacity) {
+		capacities += len(s.Backends)
 	}
 	if v.Usage.Regions <= limits.TestedRegions && capacities <= limits.TestedCapacities {
 		return nil

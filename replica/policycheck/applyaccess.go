@@ -24,12 +24,11 @@ import (
 func (o Objects) applyAccessPolicies(ctx context.Context, s *objectapi.Store, changes []*objectapi.Change, r *kindspb.ChangeRequest) error {
 	s.AwaitCatalog(ctx) // the same request may have written the services and their mTLS policies
 	cond := s.Catalog.Conditions()
-	exported := s.Catalog.Services()
 	xdsServers := feature.XDSServers(o.XDSClients(ctx))
 	return objectapi.OneByOne(func(ctx context.Context, s *objectapi.Store, c *objectapi.Change, r *kindspb.ChangeRequest) error {
 		namespace, name, _ := strings.Cut(c.Name, "/")
 		policy := access.Decode(traffic.Origin{Kind: access.AccessPolicy, Namespace: namespace, Name: name}, c.Spec)
-		services := sidecar.GovernableServices(o.Directory(), exported, namespace)
+		services := sidecar.GovernableServices(o.Directory(), s.Catalog.ServicesIn(namespace), namespace)
 		if found := newlyMisapplied(cond, policy, services); found != "" && !r.GetForce() {
 			return apierror.Unmet("NEEDS_FORCE", "%s, or pass --force", found)
 		}
@@ -72,7 +71,7 @@ func isStored(s *objectapi.Store, c *objectapi.Change) bool {
 // version. It returns "" if there is none.
 func newlyMisapplied(cond *catalog.Conditions, policy *access.Object, services []*catalog.Service) string {
 	var known []string
-	for _, o := range slices.Concat(cond.Access.All(), cond.Defaults.Access()) {
+	for _, o := range slices.Concat(cond.Access.In(policy.Namespace), cond.Defaults.Access()) {
 		if o.Origin == policy.Origin {
 			known = misappliedDenials(o, services)
 		}

@@ -235,6 +235,9 @@ func checkSharedServers(facts *feature.Facts) (out []feature.Problem) {
 
 // checkIdentities reports the clusters that list no identity for a service that requires mTLS.
 func checkIdentities(facts *feature.Facts) (out []feature.Problem) {
+	if len(facts.Conditions.MTLS) == 0 {
+		return nil
+	}
 	for _, s := range facts.Services {
 		for _, cluster := range facts.Conditions.MTLS[s.Name.String()].Lacking(s, facts.TrustDomain) {
 			out = append(out, feature.Problem{

@@ -138,7 +138,8 @@ func ExcludedRegions(s *catalog.Service, policy catalog.Policy) (regions []strin
 
 // checkFailoverRegions reports the services that run only where their policy lets nothing serve.
 func checkFailoverRegions(facts *feature.Facts) (out []feature.Problem) {
-	for _, s := range facts.Services {
+	limitsRegions := func(p catalog.Policy) bool { return len(p.FailoverRegions) > 0 }
+	for _, s := range facts.Conditions.WithPolicy(facts.Services, limitsRegions) {
 		policy, name := facts.Conditions.Policy(s.Name)
 		regions := ExcludedRegions(s, policy)
 		if regions == nil {

@@ -51,7 +51,7 @@ func mayHaveWithdrawn(c *catalog.Catalog, region string) bool {
 		return true
 	}
 	fails := func(b catalog.Backend) bool {
-		return b.Region == region && setmerge.HasOrigins(b.Set) && slices.Contains(b.Health, catalog.Unhealthy)
+		return b.Region == region && slices.Contains(b.Health, catalog.Unhealthy) && setmerge.HasOrigins(b.Set)
 	}
 	return slices.ContainsFunc(c.Services(), func(s *catalog.Service) bool { return slices.ContainsFunc(s.Backends, fails) })
 }

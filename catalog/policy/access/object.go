@@ -9,6 +9,8 @@ import (
 	"github.com/federator/federator/catalog/policy/precedence"
 	"github.com/federator/federator/catalog/policy/traffic"
 	"github.com/federator/federator/internal/brief"
+	"github.com/federator/federator/internal/lists"
+	"github.com/federator/federator/internal/persistent"
 )
 
 // maxInvalid limits the reason for which a policy is invalid, in characters.
@@ -100,34 +102,73 @@ func (o *Object) restricts() bool { return o.Policy.DefaultDeny || o.Policy.Allo
 
 // Set holds the objects that are in effect. It is never changed. A nil Set is empty.
 type Set struct {
-	all         []*Object
-	byNamespace map[string][]*Object
+	// The lists are ordered by origin.
+	byNamespace persistent.Map[[]*Object]
 	defaults    []*Object
 }
 
+func compareOrigins(a, b *Object) int { return a.Compare(b.Origin) }
+
 // NewSet returns the set of the objects, or nil if there are none.
 func NewSet(objects []*Object) *Set {
-	if len(objects) == 0 {
-		return nil
-	}
-	s := &Set{byNamespace: map[string][]*Object{}}
-	for _, o := range slices.SortedFunc(slices.Values(objects), func(a, b *Object) int { return a.Compare(b.Origin) }) {
+	var defaults []*Object
+	byNamespace := map[string][]*Object{}
+	for _, o := range slices.SortedFunc(slices.Values(objects), compareOrigins) {
 		if o.Default != nil {
-			s.defaults = append(s.defaults, o)
-			continue
+			defaults = append(defaults, o)
+		} else {
+			byNamespace[o.Namespace] = append(byNamespace[o.Namespace], o)
 		}
-		s.all = append(s.all, o)
-		s.byNamespace[o.Namespace] = append(s.byNamespace[o.Namespace], o)
 	}
-	return s
+	return (*Set)(nil).replacedBy(Set{persistent.Of(byNamespace), defaults})
 }
 
-// All returns the objects other than the defaults, ordered by origin. The caller must not change the slice.
-func (s *Set) All() []*Object {
-	if s == nil {
+func (s *Set) contents() Set { return *cmp.Or(s, &Set{}) }
+
+// replacedBy returns a set with the given contents. That is s itself if it has them already.
+func (s *Set) replacedBy(next Set) *Set {
+	switch old := s.contents(); {
+	case next.byNamespace.IsEmpty() && len(next.defaults) == 0:
 		return nil
+	case next.byNamespace == old.byNamespace && slices.Equal(next.defaults, old.defaults):
+		return s
 	}
-	return s.all
+	return &next
+}
+
+// With returns a set in which an origin has the object o, or none if that is nil. It must not be a default.
+func (s *Set) With(origin traffic.Origin, o *Object) *Set {
+	next, objects := s.contents(), s.In(origin.Namespace)
+	first, found := slices.BinarySearchFunc(objects, origin, (*Object).Compare)
+	before, after := objects[:first], objects[first:]
+	if found && after[0] == o {
+		return s
+	}
+	if found {
+		after = after[1:]
+	}
+	if o != nil {
+		before = append(slices.Clip(before), o)
+	}
+	if objects = slices.Concat(before, after); len(objects) > 0 {
+		next.byNamespace.Set(origin.Namespace, objects)
+	} else {
+		next.byNamespace.Delete(origin.Namespace)
+	}
+	return s.replacedBy(next)
+}
+
+// WithDefaults returns a set with other defaults.
+func (s *Set) WithDefaults(defaults []*Object) *Set {
+	return s.replacedBy(Set{s.contents().byNamespace, slices.SortedFunc(slices.Values(defaults), compareOrigins)})
+}
+
+// In returns the objects of one namespace, ordered by origin. The caller must not change the slice.
+func (s *Set) In(namespace string) []*Object { return s.contents().byNamespace.Get(namespace) }
+
+// All returns the objects other than the defaults, ordered by origin.
+func (s *Set) All() []*Object {
+	return lists.FlatMap(slices.Sorted(s.contents().byNamespace.Keys()), s.In)
 }
 
 // For returns the objects of all sources that govern a service, ordered by origin. The defaults of all regions come last.
@@ -135,7 +176,7 @@ func (s *Set) For(service traffic.Name) (objects []*Object) {
 	if s == nil {
 		return nil
 	}
-	for _, candidates := range [...][]*Object{s.byNamespace[service.Namespace], s.defaults} {
+	for _, candidates := range [...][]*Object{s.In(service.Namespace), s.defaults} {
 		for _, o := range candidates {
 			if o.Targets(service) {
 				objects = append(objects, o)
@@ -148,13 +189,12 @@ func (s *Set) For(service traffic.Name) (objects []*Object) {
 // ChangedTargets returns the services for which [Set.For] may differ from that of an earlier set. If all is true, a policy of a
 // whole namespace or a default has changed, and the list is incomplete.
 func (s *Set) ChangedTargets(earlier *Set) (services []traffic.Name, all bool) {
-	if s == earlier {
-		return nil, false
-	}
-	a, b := cmp.Or(earlier, &Set{}), cmp.Or(s, &Set{})
-	sets := map[*Object]int{}
-	for _, o := range slices.Concat(a.all, b.all) {
-		sets[o]++
+	before, after := earlier.contents(), s.contents()
+	sets := map[*Object]int{} // in how many of the two each object is
+	for namespace := range after.byNamespace.Changed(before.byNamespace) {
+		for _, o := range slices.Concat(earlier.In(namespace), s.In(namespace)) {
+			sets[o]++
+		}
 	}
 	for o, n := range sets {
 		if n > 1 {
@@ -165,7 +205,7 @@ func (s *Set) ChangedTargets(earlier *Set) (services []traffic.Name, all bool) {
 			services = append(services, traffic.Name{Namespace: o.Namespace, Name: target.Name})
 		}
 	}
-	return services, all || !slices.Equal(a.defaults, b.defaults)
+	return services, all || !slices.Equal(before.defaults, after.defaults)
 }
 
 // HasDefault reports whether a default of the federation governs a scope, even as a dry run.
