@@ -42,13 +42,61 @@ func BenchmarkCommands(b *testing.B) {
 	for _, s := range sizes {
 		b.Run(s.name, func(b *testing.B) {
 			a := startFederation(b, s)
+			a.runDrillAndRollout(b)
+			a.AwaitIdle(2 * time.Second)
 			for _, command := range readingCommands {
 				b.Run(benchName(command), func(b *testing.B) { a.timeCommand(b, a.asking(command), func() {}) })
 			}
 			a.timeChanges(b)
 			a.timeFiles(b)
 			a.timeViews(b)
+			a.timeFailovers(b)
 		})
+	}
+}
+
+// BenchmarkOneChange reports all the CPU time that a replica spends on one apply and the delete that undoes it, including what follows
+// the commands, such as signatures and xDS. Subtract that of "nothing", which is the cost at rest for the same time.
+//
+//	go test -tags e2e -run '^$' -bench OneChange -benchtime 5x ./test/performance
+func BenchmarkOneChange(b *testing.B) {
+	const settling = 1500 * time.Millisecond // most tasks of the leader run once a second
+	sizes := []int{1_000, 10_000}
+	if testing.Short() {
+		sizes = []int{50}
+	}
+	for _, n := range sizes {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			a := startFederation(b, size{services: n, objects: n})
+			for _, file := range append([]changeFile{{name: "nothing"}}, a.singleChanges()...) {
+				b.Run(file.name, func(b *testing.B) {
+					path := a.Fleet.Write("change.yaml", file.text)
+					a.timeAnswers(b, func() int {
+						for _, command := range []string{"apply --force -f ", "delete -f "} {
+							if file.text != "" {
+								a.prepare(b, a.asking(command+path))
+							}
+							time.Sleep(settling)
+						}
+						return 0
+					}, func() {})
+				})
+			}
+		})
+	}
+}
+
+type changeFile struct{ name, text string }
+
+// singleChanges returns files with one new object each.
+func (a *Agent) singleChanges() []changeFile {
+	last := a.Services.Name(a.Services.Count - 1)
+	access := fmt.Sprintf("{targetRefs: [{kind: Service, name: %s}], defaultDeny: true}", filepath.Base(last))
+	return []changeFile{
+		{"1 policy", policyOf(last)},
+		{"1 route", routeOf(last)},
+		{"1 access policy", requests.Document("AccessPolicy", last, access)},
+		{"1 service", a.Services.Document(a.Services.Count, a.Services.Count+1)},
 	}
 }
 
@@ -60,14 +108,14 @@ var readingCommands = []string{
 	"version", "status", "members", "region list", "region trust list", "check", "audit", "ca status", "ca recipient", "keyring status",
 	"token list", "svid token list", "svid trust", "operator list", "trust-domain list", "trust-domain bundle", "mtls list",
 	"xds clients", "xds bootstrap", "dns config unbound", "ingress acme-key list",
-	"top", "top --lookups", "top --connections", "failback", "evacuate",
+	"top", "top --lookups", "top --connections", "failback", "evacuate", "promote", "undelete", "check --upgrade",
 	"drill list", "drill status", "drill report", "drill gate list", "drill schedule list",
 	"rollout list", "rollout status", "rollout report",
 
 	"get service " + one, "endpoints " + one, "resolve " + one, "top " + one, "what-if --service " + one,
 	"get policy " + one, "get httproute " + one, "get staticservice " + one, "history policy " + one,
-	"export-rule check --cluster one-1 " + one,
-	"explain team-000/caller app-00000.team-000.svc.clusterset.local:80 --machine",
+	"history staticservice " + one, "export-rule check --cluster one-1 " + one,
+	"explain team-000/caller app-00000.team-000.svc.clusterset.local:80 --machine", "explain team-000/caller 127.0.0.1:80 --machine",
 	"rollout plan " + one + " --to team-000/app-00001", "drill plan --evacuate one --service " + one,
 
 	"services", "services -o json", "services -o yaml", "get policies", "get httproutes", "get all", "get all -o json", "get all -o yaml",
@@ -79,10 +127,12 @@ var views = []struct{ name, topics string }{
 	{"overview", `"overview": {}, "top": {"by": ["client-region", "region"], "limit": 2000}`},
 	{"services", `"services": {"limit": 50}`},
 	{"service", fmt.Sprintf(`"service": {"resolve": {"service": %[1]q}}, "endpointLoad": {"service": %[1]q}, "callers": {"service": %[1]q},
-		"lookups": {"service": %[1]q}, "top": {"filter": {"service": %[1]q}}, "history": {"filter": {"service": %[1]q}}`, one)},
+		"lookups": {"service": %[1]q}, "top": {"filter": {"service": %[1]q}}, "history": {"filter": {"service": %[1]q}},
+		"primaries": {}`, one)},
 	{"graph", `"top": {"by": ["service", "caller"], "limit": 2000}, "breakdown": {"limit": 2000}, "problems": {"history": true},
 		"health": {}`},
 	{"operations", `"operations": {}`},
+	{"evacuations", `"evacuations": {}`},
 	{"drill", `"operations": {}, "report": {"id": "past"}`},
 	{"rollout", `"operations": {"rollout": "ROLLOUT"}`},
 	{"problems", `"problems": {"history": true}`},
@@ -138,8 +188,6 @@ func startFederation(b *testing.B, s size) *Agent {
 		}
 		return err
 	})
-	a.AwaitIdle(2 * time.Second)
-	a.runDrillAndRollout(b)
 	a.AwaitIdle(2 * time.Second)
 	return a
 }
@@ -227,13 +275,11 @@ func (a *Agent) timeChanges(b *testing.B) {
 		name := a.Services.Name(a.Services.Count - 4 - i)
 		mixed.WriteString(policyOf(name) + routeOf(name))
 	}
-	files := []struct{ name, text string }{
-		{"1 policy", policyOf(a.Services.Name(a.Services.Count - 1))},
-		{"1 misspelt policy", policyOf("new/app")}, // its warning suggests similar names
-		{"1 route", routeOf(a.Services.Name(a.Services.Count - 1))},
-		{"20 routes with policies", mixed.String()},
-		{"500 policies", many.String()},
-	}
+	files := append(a.singleChanges(),
+		changeFile{"1 misspelt policy", policyOf("new/app")}, // its warning suggests similar names
+		changeFile{"20 routes with policies", mixed.String()},
+		changeFile{"500 policies", many.String()},
+	)
 	settled := func(b *testing.B, args []string) func() {
 		return func() {
 			a.prepare(b, args)
@@ -242,28 +288,76 @@ func (a *Agent) timeChanges(b *testing.B) {
 	}
 	for _, file := range files {
 		path := a.Fleet.Write("change.yaml", file.text)
-		apply, remove := a.asking("apply -f "+path), a.asking("delete --ignore-not-found -f "+path)
-		b.Run("diff "+file.name, func(b *testing.B) { a.timeCommand(b, a.asking("diff -f "+path), func() {}) })
+		apply, remove := a.asking("apply --force -f "+path), a.asking("delete --ignore-not-found -f "+path)
+		b.Run("diff "+file.name, func(b *testing.B) { a.timeCommand(b, a.asking("diff --force -f "+path), func() {}) })
 		b.Run("apply "+file.name, func(b *testing.B) { a.timeCommand(b, apply, settled(b, remove)) })
 		b.Run("delete "+file.name, func(b *testing.B) {
 			settled(b, apply)()
 			a.timeCommand(b, remove, settled(b, apply))
 			settled(b, remove)()
 		})
+		b.Run("undelete "+file.name, func(b *testing.B) {
+			settled(b, apply)()
+			undelete := a.asking("undelete ID --force")
+			deleteAgain := func() {
+				undelete[1] = a.deletionOf(b, path)
+				a.AwaitIdle(200 * time.Millisecond)
+			}
+			deleteAgain()
+			a.timeCommand(b, undelete, deleteAgain)
+		})
 	}
+}
+
+// deletionOf deletes the objects of a file, and returns the ID that undoes that.
+func (a *Agent) deletionOf(b *testing.B, path string) string {
+	var response struct{ Deletions []string }
+	result := a.CLI("delete", "-f", path, "-o", "json")
+	if err := json.Unmarshal([]byte(result.Out), &response); err != nil || len(response.Deletions) != 1 {
+		b.Fatalf("expected the ID of one deletion, found %+v: %v", result, err)
+	}
+	return response.Deletions[0]
+}
+
+// timeFailovers times the commands that move traffic. They come last, because they leave ramps and records behind. The elapsed time
+// of evacuate is mostly that of its wait.
+func (a *Agent) timeFailovers(b *testing.B) {
+	for _, scope := range []string{"two --service " + one, "two"} {
+		evacuate := "evacuate " + scope
+		b.Run(benchName(evacuate+" --wait"), func(b *testing.B) {
+			a.timeCommand(b, a.asking(evacuate+" --for 5m --force --yes --wait --wait-timeout 2s"), func() {
+				a.prepare(b, a.asking(evacuate+" --stop"))
+				a.AwaitIdle(time.Second)
+			})
+		})
+	}
+	b.Run("promote ONE", func(b *testing.B) {
+		a.prepare(b, a.asking("apply --force -f "+a.Fleet.Write("writer.yaml", requests.PolicyDocument(one, "{singleWriter: true}"))))
+		back := func() { a.prepare(b, a.asking("promote "+one+" --force --to one")) }
+		back()
+		a.timeCommand(b, a.asking("promote "+one+" --force --to two"), back)
+	})
 }
 
 // timeFiles times the commands that write a file or a directory. Each refuses one that exists.
 func (a *Agent) timeFiles(b *testing.B) {
 	dir := b.TempDir()
 	backup, written := filepath.Join(dir, "backup"), filepath.Join(dir, "written")
+	key := filepath.Join(a.Fleet.Dir, "recovery.key")
 	remove := func() { must.OK(b, os.RemoveAll(written)) }
 	b.Run("debug", func(b *testing.B) { a.timeCommand(b, a.asking("debug --cpu-profile 0 "+written), remove) })
 	b.Run("backup", func(b *testing.B) { a.timeCommand(b, a.asking("backup "+written), remove) })
+	for _, get := range []string{"get policy " + one, "get all -o yaml"} {
+		b.Run(benchName(get+" --from-backup"), func(b *testing.B) {
+			a.prepare(b, a.asking("backup "+written))
+			defer remove()
+			a.timeCommand(b, append(strings.Fields(get), "--from-backup", written, "--key-file", key), func() {})
+		})
+	}
 	b.Run("restore", func(b *testing.B) { // it ends with 3, because the region still runs
 		a.prepare(b, a.asking("backup "+backup))
 		a.timeCommand(b, []string{
-			"restore", backup, "--key-file", filepath.Join(a.Fleet.Dir, "recovery.key"), "--data-dir", written,
+			"restore", backup, "--key-file", key, "--data-dir", written,
 			"--region", region, "--cluster", "one-1", "--name", "restored", "--peer-address", a.Peer, "--gossip-address", a.Gossip,
 		}, remove)
 	})
