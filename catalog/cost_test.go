@@ -94,7 +94,8 @@ var sizedOperations = map[string]func(*sizedCatalog){
 		c.write(jsonRecord(string(KindAccessPolicy), "other/a", access.Policy{DefaultDeny: c.sequence%2 == 0}))
 	},
 	"cluster's policy": func(c *sizedCatalog) {
-		c.write(jsonRecord(string(KindClusterPolicy), "e0/shop/other", ClusterPolicy{Service: "other", CreatedAt: t0.Add(time.Duration(c.sequence))}))
+		policy := ClusterPolicy{Service: "other", CreatedAt: t0.Add(time.Duration(c.sequence))}
+		c.write(jsonRecord(string(KindClusterPolicy), "e0/shop/other", policy))
 	},
 	"advance": func(c *sizedCatalog) { c.Advance(t0) },
 }

@@ -36,7 +36,9 @@ func TestExplain(t *testing.T) {
 		"policy-of-a-cluster": func() Input {
 			in := world("eu-central/a h", "us-west/a h").policy(catalog.Policy{RegionOrder: []string{"eu-central"}})
 			for name := range in.Conditions.Policies.Keys() {
-				in.Conditions.PolicyOrigins = persistent.Of(map[string]catalog.PolicyOrigin{name: {Cluster: "us-1", Namespace: "shop", Name: "nearest"}})
+				in.Conditions.PolicyOrigins = persistent.Of(map[string]catalog.PolicyOrigin{
+					name: {Cluster: "us-1", Namespace: "shop", Name: "nearest"},
+				})
 			}
 			return in
 		}(),

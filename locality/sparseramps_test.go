@@ -58,7 +58,9 @@ func randomRampConditions(r *rand.Rand) *catalog.Conditions {
 	case 4:
 		c.Policies = persistent.Of(map[string]catalog.Policy{rampedName.String(): {FailoverRegions: []string{region}}})
 	case 5:
-		c.Policies = persistent.Of(map[string]catalog.Policy{rampedName.String(): {Ramp: new(catalog.Duration(time.Duration(r.IntN(3)) * time.Second))}})
+		c.Policies = persistent.Of(map[string]catalog.Policy{
+			rampedName.String(): {Ramp: new(catalog.Duration(time.Duration(r.IntN(3)) * time.Second))},
+		})
 	case 6, 7, 8:
 		c.Topology = &catalog.Topology{
 			Region:   "r0",

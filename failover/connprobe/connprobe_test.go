@@ -103,7 +103,9 @@ func TestServerThatFailsItsTestRequestIsNamed(t *testing.T) {
 		b := backend("west", address.Addr().String())
 		b.Set.Ports[0].Number = address.Port()
 		conditions := &catalog.Conditions{Region: "west", Reach: map[string]catalog.Reach{"west": catalog.Reachable}}
-		conditions.Policies = persistent.Of(map[string]catalog.Policy{web.String(): {TestRequest: &catalog.TestRequest{Port: uint32(port), Path: "/"}}})
+		conditions.Policies = persistent.Of(map[string]catalog.Policy{
+			web.String(): {TestRequest: &catalog.TestRequest{Port: uint32(port), Path: "/"}},
+		})
 		v := vantage{catalog.Replica{Region: "west", PeerAddress: "127.0.0.1:7443"}, conditions}
 		report, err := newTrier().try(t.Context(), v, "", nil, v.targets([]*catalog.Service{{Name: web, Backends: []catalog.Backend{b}}}))
 		if err != nil {

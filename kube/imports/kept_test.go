@@ -80,7 +80,9 @@ func (s *store) applyKept(w Write) {
 }
 
 func (s *store) weighEqually() {
-	s.in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{checkout.String(): {Weights: map[string]uint32{"us-west": 50, "us-east": 50}}})
+	s.in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{
+		checkout.String(): {Weights: map[string]uint32{"us-west": 50, "us-east": 50}},
+	})
 }
 
 // setKept replaces the exports. The first is that of west-1, which keeps the name.

@@ -429,7 +429,9 @@ func TestTwoImportingClustersUseDifferentSubsets(t *testing.T) {
 	subset := func(cluster string) []string {
 		s := newImportingCluster(t, backend("east-1@us-east/a", healthy(50)), backend("eu-1@eu-central/a", healthy(5)))
 		s.in.Cluster = cluster
-		s.in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{"default": {Weights: map[string]uint32{"us-east": 50, "eu-central": 50}}})
+		s.in.Conditions.Policies = persistent.Of(map[string]catalog.Policy{
+			"default": {Weights: map[string]uint32{"us-east": 50, "eu-central": 50}},
+		})
 		s.settle(t)
 		return slices.DeleteFunc(s.readyEndpoints(), func(e string) bool { return !strings.HasPrefix(e, "east-1/") })
 	}

@@ -305,3 +305,20 @@ func TestAReplicaWithoutMachinesIndexesNothing(t *testing.T) {
 		t.Errorf("found %+v", changes)
 	}
 }
+
+func TestForOneCallAnswersAsTheWholeIndexDoes(t *testing.T) {
+	const route = `{"parents": [{"service": {"namespace": "shop", "name": "parent"}}],
+		"rules": [{"backends": [{"service": {"namespace": "shop", "name": "web"}, "weight": 1}]}]}`
+	w := newWorld(t)
+	w.put(service("web", "10.0.0.1", "web"), service("parent", "10.0.0.2", ""), service("other", "10.0.0.3", "other"),
+		object("httproute", "shop/r", route), object("egresspolicy", "shop/p", `{"allow": [{"networks": ["192.0.2.0/24"]}]}`))
+	at := netip.MustParseAddrPort("10.0.0.1:80")
+	whole, partial := w.machine("web", port("http", 80)), ForOneCall(w.federation, at.Addr())
+	answersOf := func(m *Machine) []any { return []any{m.Destination(at, ""), m.Pod("", ""), m.Egress("shop")} }
+	if got, want := answersOf(partial.Machine(whole.declared, "shop", "web")), answersOf(whole); !reflect.DeepEqual(got, want) {
+		t.Errorf("found %+v, want %+v", got, want)
+	}
+	if len(whole.Pod("", "").Port(80).Uses) != 2 || len(partial.endpoints.byService) != 2 {
+		t.Errorf("expected an index of only the service and the parent of its route, found %v", partial.endpoints.byService)
+	}
+}

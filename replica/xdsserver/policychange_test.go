@@ -68,7 +68,8 @@ func TestViewAfterPolicyChangesEqualsANewOne(t *testing.T) {
 				case 2:
 					r.putObject(catalog.KindAccessPolicy, "n/all", fmt.Sprintf(`{"defaultDeny":true,"dryRun":%t}`, n > 0))
 				case 3, 4:
-					stored := catalog.Record{Object: &catalog.Object{ObjectKey: catalog.ObjectKey{Kind: kind, Name: r.set(n).Service.String()}}}
+					key := catalog.ObjectKey{Kind: kind, Name: r.set(n).Service.String()}
+					stored := catalog.Record{Object: &catalog.Object{ObjectKey: key}}
 					r.apply(catalog.Delta{Deletes: []catalog.RecordKey{stored.Key()}})
 				default:
 					r.policyOfOne(kind, n, random.IntN(4))

@@ -311,12 +311,12 @@ func (a *Agent) timeChanges(b *testing.B) {
 
 // deletionOf deletes the objects of a file, and returns the ID that undoes that.
 func (a *Agent) deletionOf(b *testing.B, path string) string {
-	var response struct{ Deletions []string }
 	result := a.CLI("delete", "-f", path, "-o", "json")
-	if err := json.Unmarshal([]byte(result.Out), &response); err != nil || len(response.Deletions) != 1 {
-		b.Fatalf("expected the ID of one deletion, found %+v: %v", result, err)
+	match := regexp.MustCompile(`federator undelete (\w+)`).FindStringSubmatch(result.Out)
+	if match == nil {
+		b.Fatalf("expected the ID of a deletion, found %.300q: %s", result.Out, result.Err)
 	}
-	return response.Deletions[0]
+	return match[1]
 }
 
 // timeFailovers times the commands that move traffic. They come last, because they leave ramps and records behind. The elapsed time

@@ -109,7 +109,8 @@ func (w *Workloads) Bundles(knownVersion string) (*pb.GetBundlesResponse, error)
 	answer := &pb.GetBundlesResponse{Issuer: w.Certs.Plan().Policy.Issuer}
 	// The local trust domain comes first. It is wrapped like a foreign one, so that one loop encodes all.
 	local := bundle.Foreign{Name: w.Members.TrustDomain, Partner: bundle.Partner{Bundle: w.Certs.Bundle()}}
-	for _, d := range append([]bundle.Foreign{local}, bundle.ForeignOf(local.Name, w.Members.Catalog.Objects(bundle.KindTrustDomain, bundle.KindFetched), w.Members.Regions())...) {
+	stored := w.Members.Catalog.Objects(bundle.KindTrustDomain, bundle.KindFetched)
+	for _, d := range append([]bundle.Foreign{local}, bundle.ForeignOf(local.Name, stored, w.Members.Regions())...) {
 		text, err := d.Bundle.MarshalJSON()
 		if err != nil {
 			return nil, err
