@@ -99,7 +99,7 @@ func overload(p *page) string {
 }
 
 func costAtRest(p *page) string {
-	const cpu, memory = "^At rest: millicores of all nine", "^At rest: mean private memory"
+	const cpu, memory = "^At rest: millicores of all", "^At rest: mean private memory"
 	return fmt.Sprintf("[At rest]%s with 1,000 services, nine replicas use %s millicores together, and %s of private memory each. Consul uses %s and %s.",
 		consulLink, median(p, cpu, ownColumn), median(p, memory, ownColumn), median(p, cpu, consulColumn), median(p, memory, consulColumn))
 }
