@@ -183,7 +183,7 @@ func (r *replica) start(ctx context.Context, fail func(error)) {
 		r.followState, r.importer.Run, r.gossip.Run, r.observer.Run, exports.Run,
 		r.every(250*time.Millisecond, func(context.Context) error { r.catalog.Advance(time.Now()); return nil }),
 		r.every(time.Second, r.afterChange(leader.Adopt)),
-		r.every(objects.SignEvery, leader.Sign(r.revision.Load)), r.every(objects.DistancesEvery, leader.PublishDistances()),
+		r.every(objects.SignEvery, leader.Sign()), r.every(objects.DistancesEvery, leader.PublishDistances()),
 	} {
 		r.running.Go(func() {
 			err := loop(ctx)
