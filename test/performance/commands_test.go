@@ -68,6 +68,9 @@ func BenchmarkOneChange(b *testing.B) {
 	for _, n := range sizes {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			a := startFederation(b, size{services: n, objects: n})
+			if !testing.Short() {
+				time.Sleep(20 * time.Second) // the ramps of the second region's new endpoints would count for the first change
+			}
 			for _, file := range append([]changeFile{{name: "nothing"}}, a.singleChanges()...) {
 				b.Run(file.name, func(b *testing.B) {
 					path := a.Fleet.Write("change.yaml", file.text)
