@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/federator/federator/catalog/raftprotocol"
 )
 
 // machine adapts a [State] to raft.FSM. It locks the state, notifies subscribers, and halts
@@ -47,12 +49,18 @@ func (m *machine) Apply(entry *raft.Log) any {
 	if err != nil {
 		return m.halt(fmt.Sprintf("log entry %d", entry.Index), err)
 	}
+	protocolBefore := m.state.about.Protocol
 	result, delta, err := m.state.applyAs(env, m.protocol)
 	if err != nil {
 		return m.halt(fmt.Sprintf("log entry %d", entry.Index), err)
 	}
 	m.state.applied, result.Index = entry.Index, entry.Index
 	m.cost.add(len(entry.Data))
+	if m.state.about.Protocol > max(protocolBefore, raftprotocol.OldestPeer) {
+		// The previous release now cannot replay this log. With a snapshot it finds that out at its start, and not after it has
+		// reported ready. So a rollback in Kubernetes stops at the first pod, and the region keeps its quorum.
+		m.cost.requireSnapshot()
+	}
 	m.wakeIndexWaiters()
 	if delta != nil || env.Type == TypeSetEpoch { // a new epoch has no delta, but subscribers must read a new snapshot
 		m.changes.signal()

@@ -153,10 +153,10 @@ func (n *Node) watchHalt(halt <-chan error) {
 	select {
 	case err := <-halt:
 		n.opts.Logger.Error("replica halted", "replica", n.opts.RaftID, "error", err)
+		n.opts.OnHalt(err) // first, because the shutdown waits for calls to unreachable replicas, and this one would look ready
 		if err := n.raft.Shutdown().Error(); err != nil {
 			n.opts.Logger.Error("cannot shut down Raft after halting", "replica", n.opts.RaftID, "error", err)
 		}
-		n.opts.OnHalt(err)
 	case <-n.closing:
 	}
 }

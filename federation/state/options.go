@@ -59,7 +59,7 @@ type Options struct {
 	// Bootstrap makes this replica the only voter of a new region, if the directory holds no Raft state yet.
 	Bootstrap bool
 	// OnHalt is called once, if the log holds something this build cannot run. The
-	// replica has then stopped taking part in Raft.
+	// replica then stops taking part in Raft.
 	OnHalt func(error)
 
 	// Running is the replica's clock of running time, whose ticks Raft's heartbeats share. It is optional.

@@ -7,7 +7,11 @@ import (
 	"io"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/federator/federator/catalog"
+	"github.com/federator/federator/test/support/await"
+	"github.com/federator/federator/test/support/must"
 )
 
 // nextProtocol is the protocol of a build that is newer than this one.
@@ -100,19 +104,18 @@ func TestNewerSnapshotHaltsReceiver(t *testing.T) {
 	}
 }
 
-// The replica runs as the next release, uses its protocol and takes a snapshot. This release must then refuse to open the
-// directory.
+// The replica runs as the next release, and uses its protocol. It takes a snapshot by itself, so that this release refuses to open
+// the directory, and never looks ready.
 func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
 	r := newTestRegion(t, func(o *Options) { o.protocol = nextProtocol })
 	n := r.start("a", withBootstrap)
 	r.do(createUSWest())
 	r.do(&UpdateReplica{newerReplica("a")})
-	if _, err := n.propose(context.Background(), newerCommand("x")); err != nil {
+	result, err := n.propose(context.Background(), newerCommand("x"))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Snapshot(); err != nil {
-		t.Fatal(err)
-	}
+	await.True(t, waitTimeout, "a snapshot has the command", func() bool { return n.Stats().Snapshot >= result.Index })
 	r.stop("a")
 	r.tweak = nil // drops the option that sets nextProtocol
 	if n, err := Open(r.options("a", noBootstrap)); !errors.Is(err, ErrHalted) {
@@ -121,4 +124,28 @@ func TestNewerSnapshotPreventsDowngrade(t *testing.T) {
 		}
 		t.Fatalf("expected ErrHalted, found %v", err)
 	}
+}
+
+// slowToClose stands for all that Raft's shutdown can wait for.
+type slowToClose struct {
+	raft.StreamLayer
+	released <-chan struct{}
+}
+
+func (s slowToClose) Close() error {
+	<-s.released
+	return s.StreamLayer.Close()
+}
+
+func TestHaltIsReportedBeforeRaftHasStopped(t *testing.T) {
+	halted, released := make(chan error, 1), make(chan struct{})
+	defer close(released)
+	r := newTestRegion(t, func(o *Options) {
+		o.OnHalt = func(err error) { halted <- err }
+		o.Stream = slowToClose{o.Stream, released}
+	})
+	n := r.start("a", withBootstrap)
+	r.do(createUSWest())
+	must.OK(t, n.raft.Apply(must.Get(newerCommand("x").Encode()), waitTimeout).Error()) // as a newer leader would
+	await.True(t, waitTimeout, "the halt is reported", func() bool { return len(halted) == 1 })
 }

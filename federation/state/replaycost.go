@@ -35,6 +35,7 @@ type replayCost struct {
 	total         int64 // the cost of all entries that this process has applied
 	covered       int64 // the part of total that the newest snapshot contains
 	snapshotBytes int64
+	required      int64 // the part of total that a snapshot must contain, however cheap its replay is
 }
 
 func newReplayCost() *replayCost { return &replayCost{due: make(chan struct{}, 1)} }
@@ -47,6 +48,14 @@ func (c *replayCost) add(bytes int) {
 	if snapshotDue(c.total-c.covered, c.snapshotBytes) {
 		wait.Wake(c.due)
 	}
+}
+
+// requireSnapshot makes a snapshot due until one contains all entries so far.
+func (c *replayCost) requireSnapshot() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.required = c.total
+	wait.Wake(c.due)
 }
 
 // mark returns a function to call once the current state is in a snapshot of the given size.
@@ -64,10 +73,10 @@ func (c *replayCost) mark() func(snapshotBytes int64) {
 func (c *replayCost) isDue() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return snapshotDue(c.total-c.covered, c.snapshotBytes)
+	return c.covered < c.required || snapshotDue(c.total-c.covered, c.snapshotBytes)
 }
 
-// limitReplay writes a snapshot whenever [snapshotDue] says so, until the node closes. Raft's
+// limitReplay writes a snapshot whenever one is due, until the node closes. Raft's
 // own snapshots, by the number of entries, continue beside it.
 func (n *Node) limitReplay() {
 	cost := n.machine.cost

@@ -50,6 +50,10 @@ var (
 
 func (v *View) checkReady() (out []feature.Problem) {
 	for _, what := range v.WaitingFor {
+		isHalt := func(err error) bool { return state.CodeOf(err) == state.ErrHalted.Code && err.Error() == what }
+		if slices.ContainsFunc(v.RaftErrors, isHalt) { // checkRaft reports it, with the right advice
+			continue
+		}
 		out = append(out, feature.Problem{Code: codeNotReady, Subject: v.replicaSubject(),
 			Expected: "ready to serve", Found: "waiting for " + what,
 			Action: "this is normal for a few seconds after a start; if it persists, read the other problems and the agent's log",
@@ -69,7 +73,7 @@ func (v *View) checkRaft() (out []feature.Problem) {
 		case state.ErrHalted.Code:
 			out = append(out, feature.Problem{Code: codeRaftHalted, Subject: v.replicaSubject(),
 				Expected: "the replica can apply every entry of the Raft log", Found: err.Error(),
-				Action: "run a newer release on this replica; no data is lost, and the other replicas keep working", Since: v.Started})
+				Action: "run a newer release on this replica; no data is lost", Since: v.Started})
 		case "disk", "disk-low", "disk-hung", "disk-slow", "needs-epoch", state.ErrNotLeader.Code: // other checks report these
 		default:
 			out = append(out, feature.Problem{Code: codeRaft, Subject: v.replicaSubject(),

@@ -4,6 +4,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -114,6 +115,13 @@ func (b builds) newerCommand(t *testing.T) {
 	if found := protocolInUse(t, f.Voters("west")); found != nextProtocol {
 		t.Errorf("expected protocol %d to be in use, found %d", nextProtocol, found)
 	}
+	f.Until(patience, last.String()+" to write a snapshot by itself", func() error {
+		s, err := last.Status()
+		if err == nil && s.GetRaft().GetSnapshotIndex() == 0 {
+			err = errors.New("it has none")
+		}
+		return err
+	})
 	b.barred(t, f, first, last, endpoints)
 }
 
@@ -140,25 +148,17 @@ func (b builds) leads(t *testing.T, f *fleet.Fleet, first []*fleet.Replica, last
 	t.Fatalf("expected %s to lead, found %s", last, f.Voters("west"))
 }
 
-// barred takes a replica back to the old build after a newer command: that
-// replica halts and says what to do, and the others go on.
+// barred takes a replica back to the old build after a newer command. It must not start, because a rolling downgrade would
+// otherwise go on to the next replica. It says what to do, and the others go on.
 func (b builds) barred(t *testing.T, f *fleet.Fleet, others []*fleet.Replica, back *fleet.Replica, endpoints []*fleet.Endpoint) {
 	stop := f.Watch(fleet.ServiceName(checkout), others...)
 	back.Stop()
 	back.StartWith(b.old)
-	f.Until(patience, back.String()+" to halt and to say what to do", func() error {
-		s, err := back.Status()
-		if err != nil {
-			return err
+	f.Until(patience, back.String()+" to exit and to say what to do", func() error {
+		if back.Running() {
+			return errors.New("it runs")
 		}
-		return contains(s.GetRaft().GetHalted(), "halted", "upgrade this replica")
-	})
-	f.Until(patience, "check to find it", func() error {
-		problems, err := back.Problems()
-		if err == nil && problems["raft-halted"].GetAction() == "" {
-			err = fmt.Errorf("found %v", problems)
-		}
-		return err
+		return contains(back.Log(3), "halted", "upgrade this replica")
 	})
 	for _, r := range others {
 		succeedsWithin(f, r, "token", "create")

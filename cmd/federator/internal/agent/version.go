@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/federator/federator/catalog/raftprotocol"
 	"github.com/federator/federator/cmd/federator/internal/cli"
 	"github.com/federator/federator/cmd/federator/internal/output"
 	"github.com/federator/federator/cmd/federator/internal/usage"
@@ -48,6 +49,10 @@ func showVersion(p *output.Printer, v *pb.VersionResponse) {
 		p.Line("protocol\t%d, understands %d to %d", v.GetProtocol(), v.GetMinProtocol(), v.GetMaxProtocol())
 	}
 	if inUse := v.GetProtocolInUse(); inUse > 0 {
-		p.Line("in use\tprotocol %d; the region cannot be downgraded to a release that lacks it", inUse)
+		may := "can still"
+		if inUse > raftprotocol.OldestPeer {
+			may = "can no longer"
+		}
+		p.Line("in use\tprotocol %d; the region %s run release %s", inUse, may, raftprotocol.OldestPeerRelease)
 	}
 }
