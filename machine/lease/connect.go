@@ -61,6 +61,7 @@ func (c *Client) Run(ctx context.Context) error {
 				c.config.Log.Info("connected to a replica", "peer", conn.address)
 			}
 			logged = time.Time{}
+			refreshed = time.Time{} // an unknown root after this connection is a new one
 			began := time.Now()
 			c.noteConnection(conn.welcome.TTL, nil)
 			err = fmt.Errorf("the connection to the replica at %s ended: %w", conn.address, c.serve(ctx, conn))
