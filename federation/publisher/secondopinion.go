@@ -89,11 +89,16 @@ func (d *defaultChecker) Repeat(ctx context.Context, r *defaultcheckpb.RepeatReq
 // round, in which its server may still be starting. It also forgets the targets that are gone.
 func (d *defaultChecker) prove(ctx context.Context) {
 	var version catalog.Version
+	var listed []catalog.Backend
 	var unproven []probe.Target
 	for wait.Poll(ctx, proveEvery) {
 		if latest := d.Catalog.Version(d.Self.Region); latest != version {
 			version = latest
-			unproven = d.relist()
+			published := d.Published()
+			if !slices.EqualFunc(published, listed, func(a, b catalog.Backend) bool { return a.Set == b.Set }) {
+				listed = published
+				unproven = d.relist(published)
+			}
 		}
 		var due, still []probe.Target
 		_, isOwner := d.ownership()
@@ -118,9 +123,9 @@ func (d *defaultChecker) prove(ctx context.Context) {
 	}
 }
 
-// relist returns the current targets, and drops the states of all others.
-func (d *defaultChecker) relist() (listed []probe.Target) {
-	for _, b := range d.Published() {
+// relist returns the targets of the published sets, and drops the states of all others.
+func (d *defaultChecker) relist(published []catalog.Backend) (listed []probe.Target) {
+	for _, b := range published {
 		targets, _ := d.defaultTargets(&b)
 		listed = append(listed, targets...)
 	}
