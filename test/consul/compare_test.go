@@ -49,12 +49,13 @@ func TestComparisonWithConsul(t *testing.T) {
 			}
 		}
 	}
-	if *alone || flag.Lookup("test.run").Value.String()+flag.Lookup("test.skip").Value.String() != "" {
-		return // the table needs all rounds
+	if *alone {
+		return
 	}
 	table := consul.Table(sites[0].results, sites[1].results, sites[2].results).Markdown()
 	t.Log("\n" + table)
-	if os.Getenv(result.ModeVariable) == "1" {
+	isWhole := flag.Lookup("test.run").Value.String()+flag.Lookup("test.skip").Value.String() == ""
+	if isWhole && os.Getenv(result.ModeVariable) == "1" {
 		publish(t, fmt.Sprintf("%s\nAll rows: %s, %d rounds.\n", table, origin, rounds))
 	}
 }
