@@ -27,7 +27,9 @@ type unanswered func(node, namespace int) bool
 
 func nothing(int, int) bool { return false }
 
-func nodes(all ...int) unanswered { return func(node, _ int) bool { return slices.Contains(all, node) } }
+func nodes(all ...int) unanswered {
+	return func(node, _ int) bool { return slices.Contains(all, node) }
+}
 
 func clusterOf(size, namespaces int) *detector {
 	d := newDetector()
