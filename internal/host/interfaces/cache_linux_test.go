@@ -2,6 +2,7 @@ package interfaces
 
 import (
 	"net/netip"
+	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -13,10 +14,14 @@ import (
 )
 
 func TestCacheFollowsTheMachine(t *testing.T) {
-	runtime.LockOSThread() // the thread gets a network namespace of its own, and ends with the test
+	runtime.LockOSThread() // the thread gets a network namespace of its own
+	original := must.Get(os.Open("/proc/thread-self/ns/net"))
+	defer original.Close()
 	if _, err := exec.LookPath("ip"); err != nil || unix.Unshare(unix.CLONE_NEWNET) != nil {
 		t.Skip("this requires root and ip")
 	}
+	// If this is the main thread, it outlives the test, and /proc/net shows its namespace to the other tests.
+	defer func() { must.OK(t, unix.Setns(int(original.Fd()), unix.CLONE_NEWNET)) }()
 	var cache Cache
 	defer cache.Close()
 	for _, step := range []struct {
