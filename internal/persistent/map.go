@@ -128,7 +128,8 @@ func (n node[V]) with(key string, e *entry[V], depth int) node[V] {
 	if n.children == nil && (n.leaf == nil || n.leaf.key == key) {
 		return node[V]{leaf: e}
 	}
-	children, i := n.expanded(depth), slot(key, maphash.String(seed, key), depth)
+	children := n.expanded(depth)
+	i := slot(key, maphash.String(seed, key), depth)
 	children[i] = children[i].with(key, e, depth+1)
 	var only *entry[V]
 	for _, child := range children {

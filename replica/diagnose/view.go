@@ -140,7 +140,8 @@ func (v *View) CountServices() {
 		lastRegion := ""
 		for i := range s.Backends {
 			b := &s.Backends[i]
-			r, c := regions[b.Region], clusters[clusterName{b.Region, b.Set.Cluster}]
+			r := regions[b.Region]
+			c := clusters[clusterName{b.Region, b.Set.Cluster}]
 			if r != nil && b.Region != lastRegion { // backends are ordered by region
 				r.services++
 				lastRegion = b.Region

@@ -3,7 +3,8 @@
 // A [Prober] runs the checks of the endpoints for which a replica is the health owner. It spreads
 // many first probes over one interval, adds 10 % jitter, and limits the probes in flight. An
 // endpoint never has two probes at once. The pure function [FoldError] applies the thresholds. Each
-// health change is reported to a callback at once.
+// health change is reported to a callback at once. Probes start together at the replica's ticks where the
+// jitter allows it, and [Options.PerSecond] limits their rate.
 //
 // An endpoint is healthy under these conditions:
 //

@@ -66,7 +66,9 @@ func (r *Runner) measureOutage(s *outageTimer, v *canary.View, o *rollout.Observ
 	if o.Disrupted || recovering && !answered && !confirmed && len(recent.Stable) == 0 {
 		s.interrupted = now
 	}
-	o.UnansweredFor, o.QuietFor, o.DownFor = now.Sub(s.since), now.Sub(s.quietSince), now.Sub(s.downSince)
+	o.UnansweredFor = now.Sub(s.since)
+	o.QuietFor = now.Sub(s.quietSince)
+	o.DownFor = now.Sub(s.downSince)
 	o.Missed = r.missed(v, s.quietSince)
 	o.BaselineLost = r.Load.Restarted(founded) && step.Started.Sub(r.Load.Began()) < loadreport.ReconnectWithin
 	if o.Disrupted || !rollout.PiledUp(v.Spec.Analysis, *o) {

@@ -56,7 +56,7 @@ type Rotator struct {
 	candidates   map[string]time.Time
 	acks         recent[rotation.Ack]      // by replica
 	reports      recent[*rotation.Report]  // by region
-	requests     recent[*pb.ReportRequest] // that carried the reports
+	requests     recent[*pb.ReportRequest] // by region: the request that carried its report
 	unregistered recent[bool]              // by region
 	leadsSince   time.Time
 	gossipWaits  []rotation.Wait

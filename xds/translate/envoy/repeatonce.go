@@ -86,7 +86,7 @@ func disableRepeatOnce(route *routev3.Route) {
 // Other methods are retried only if no server has received them. That includes a stream that a server has refused, although
 // its bytes were sent.
 //
-// Envoy builds the lists anew for each attempt. So new chains first rule out the usual case, with conditions that need none.
+// Envoy builds the lists again for each attempt. So new chains first rule out the usual case, with conditions that need no list.
 func (a Observer) needsScript() *expr.Expr {
 	call := func(function string, args ...*expr.Expr) *expr.Expr {
 		return &expr.Expr{ExprKind: &expr.Expr_CallExpr{CallExpr: &expr.Expr_Call{Function: function, Args: args}}}
